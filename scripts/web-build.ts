@@ -22,13 +22,6 @@ function throwingModule(source: string, action: string): string {
   ].join("\n");
 }
 
-/** Makes a module serialize BigInts without BigInt.prototype.toJSON, which belongs to the user's page. */
-function withBigIntJson(source: string): string {
-  const rewritten = source.replaceAll("JSON.stringify(", "stringifyWithBigInts(");
-  if (rewritten === source) return source;
-  return `import { stringifyWithBigInts } from ${JSON.stringify(join(root, "src/platform/bigint-json.ts"))};\n${rewritten}`;
-}
-
 /** Replaces modules with their web variants, and omitted modules with functions that throw. */
 const webVariants = (): Bun.BunPlugin => ({
   name: "web variants",
@@ -41,7 +34,7 @@ const webVariants = (): Bun.BunPlugin => ({
       const file = relative(root, path);
       const source = await Bun.file(join(root, webVariantOf(file))).text();
       const action = omittedModules[file];
-      return { loader: "ts", contents: action ? throwingModule(source, action) : withBigIntJson(source) };
+      return { loader: "ts", contents: action ? throwingModule(source, action) : source };
     });
   },
 });

@@ -35,9 +35,9 @@ const tls = { ca: server.ca, cert: server.admin.cert, key: server.admin.key };
 function sendRaw(line: string, ...headers: string[]): Promise<string> {
   const socket = connect({ ...tls, host: "127.0.0.1", port: Number(new URL(server.server).port) });
   socket.write([`${line} HTTP/1.1`, "Host: a", ...headers, "", ""].join("\r\n"));
-  return new Promise<string>((resolve, reject) => socket.once("data", (data) => resolve(String(data))).once("error", reject)).finally(() =>
-    socket.destroy(),
-  );
+  return new Promise<string>((resolve, reject) =>
+    socket.once("data", (data: Buffer) => resolve(String(data))).once("error", reject),
+  ).finally(() => socket.destroy());
 }
 
 const upgrade = (line: string, protocol: string): Promise<string> =>

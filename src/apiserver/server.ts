@@ -226,7 +226,10 @@ export class ApiServer implements Component {
     // Requests for aggregated APIs go through the HTTP handlers.
     let httpTransport: ApiTransport | undefined;
     const aggregatedTransport = () => {
-      httpTransport ??= new HttpTransport({ server: "http://apiserver" }, { fetch: (url, init) => this.fetchAs(user, url, init) });
+      httpTransport ??= new HttpTransport(
+        { server: "http://apiserver" },
+        { bigInts: true, fetch: (url, init) => this.fetchAs(user, url, init) },
+      );
       return httpTransport;
     };
     return new DirectTransport(this.#components.api, user, raw, ({ group, version }) =>

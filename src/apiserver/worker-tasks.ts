@@ -1,7 +1,9 @@
 // Runs the messages that the worker thread for large requests (worker.ts) receives.
 
-import { parseJsonInt64 } from "../api/codec/exact.ts";
+import { parseJson } from "../api/codec/exact.ts";
+import { withTypedNumbers } from "../api/codec/typed-numbers.ts";
 import { defaultGates, gatesOf } from "../api/features/gates.ts";
+import type { CustomResourceDefinition } from "../api/gen/apiextensions/v1.ts";
 import { kindOf } from "../api/kinds/mod.ts";
 import { fieldCount, jsonSize, MAX_OBJECT_BYTES, MAX_OBJECT_FIELDS } from "../api/limits.ts";
 import { nameOfKind } from "../api/object.ts";
@@ -33,7 +35,7 @@ async function resolveKind({ kind, definition }: TaskMessage): Promise<KindAndSt
       isTerminating: () => false,
       sendReview: () => Promise.reject(new Error("tasks do not convert objects")),
     };
-    cachedCrd = { definition, kinds: kindsOf(JSON.parse(definition), host) };
+    cachedCrd = { definition, kinds: kindsOf(withTypedNumbers(parseJson(definition) as CustomResourceDefinition), host) };
   }
   return cachedCrd.kinds.find(({ info }) => info.version === kind.version)!;
 }
@@ -43,7 +45,7 @@ async function runTask(message: TaskMessage): Promise<TaskResult> {
   const warnings: string[] = [];
   const warn = (text: string) => void (warnings.length < MAX_WARNINGS && warnings.push(text));
   const scope: ValidationScope = { ...rules, gates: gatesOf(message.features), context: { ...message.context, warn } };
-  const input = message.definition === undefined ? JSON.parse(message.input) : parseJsonInt64(message.input);
+  const input = "json" in message.input ? JSON.parse(message.input.json) : message.input.value;
   try {
     return { warnings, value: checkResultSize(await tasks[message.task](scope, input)) };
   } catch (error) {

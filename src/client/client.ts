@@ -12,6 +12,8 @@ import type { ApiTransport } from "./transport.ts";
 export interface ConnectOptions extends KubeconfigOptions {
   /** The path of a kubeconfig. Defaults to the first file of $KUBECONFIG, the pod's service account, or ~/.kube/config. */
   kubeconfig?: string;
+  /** Returns an integer beyond 2^53 in a custom resource or in raw JSON as a `bigint`, instead of the nearest number. */
+  bigInts?: boolean;
 }
 
 /** The options of `Client.apply`. */
@@ -27,7 +29,7 @@ export interface ApplyOptions {
  * @internal
  */
 export const connectRules: OptionRules<ConnectOptions> = {
-  types: { kubeconfig: "string", context: "string", server: "string" },
+  types: { kubeconfig: "string", context: "string", server: "string", bigInts: "boolean" },
   critical: ["kubeconfig", "context", "server"],
 };
 
@@ -75,7 +77,7 @@ export class Client implements Disposable {
     checkArgument("Client.connect", "name", name, "string");
     checkOptions("Client.connect", options, connectRules);
     const config = await defaultConfig(options.kubeconfig, options);
-    const transport = new HttpTransport(config, { userAgent: name });
+    const transport = new HttpTransport(config, { userAgent: name, bigInts: options.bigInts });
     return new Client(transport, name, config.namespace, () => transport.close());
   }
 

@@ -248,7 +248,7 @@ test("watch lines are parsed regardless of chunk boundaries", () => {
   for (let size = 1; size < bytes.length; size++) {
     const lines = new JsonLines();
     const got: unknown[] = [];
-    for (let i = 0; i < bytes.length; i += size) got.push(...lines.push(bytes.subarray(i, i + size)));
+    for (let i = 0; i < bytes.length; i += size) got.push(...lines.push(bytes.subarray(i, i + size)).map((line) => JSON.parse(line)));
     expect(got).toEqual([{ a: "é" }, { b: [1, 2] }, { c: null }]);
   }
 });

@@ -1,20 +1,23 @@
 // ApiTransport over the REST API: JSON over HTTP/2 where the server speaks it
 // (requests and watches share one connection), else HTTP/1.1 with keep-alive.
 
+import { hasLongInteger, roundIntegers } from "../api/codec/exact.ts";
+import { jsonSerializer } from "../api/codec/serializer.ts";
 import { deepFreeze } from "../api/equal.ts";
 import { apiVersion, type KubeList, type KubeObject } from "../api/object.ts";
-import { type Status, StatusError } from "../api/status.ts";
+import { isForbidden, isNotFound, type Status, StatusError } from "../api/status.ts";
 import { userAgentOf } from "../api/version.ts";
 import { Buffer } from "../platform/buffer.ts";
 import { readFile } from "../platform/file-system.ts";
 import { portableFetch } from "../platform/runtime/direct-fetch.ts";
 import { FETCH_BUDGET } from "../platform/runtime/fetch-budget.ts";
 import { isBun } from "../platform/runtime/name.ts";
-import { realClock, wait } from "../platform/time/clock.ts";
+import { MAX_TIMER_DELAY, realClock, wait } from "../platform/time/clock.ts";
 import { tlsTrustOptions } from "../platform/tls-trust.ts";
 import { pathOf, queryOf } from "./path.ts";
 import { InFlightLimiter } from "./request-window.ts";
 import { withTypeMeta } from "./resources.ts";
+import { hasRoundedInteger, withStoredIntegers } from "./rounded-integers.ts";
 import type { ApiTransport, DeleteOptions, ListOptions, PatchType, Target, WatchEvent, WatchOptions, WriteOptions } from "./transport.ts";
 import { JsonLines } from "./watch-lines.ts";
 
@@ -55,6 +58,11 @@ export interface HttpTransportOptions {
    * stored managedFields.
    */
   stripManagedFields?: boolean;
+  /**
+   * Returns an integer beyond 2^53 in untyped JSON as a BigInt, as the in-process transport does. By default it is the nearest number,
+   * which a program can compute with, and which `update` and `patch` turn back into the stored integer.
+   */
+  bigInts?: boolean;
   /** A function to send requests with, in place of the transport's own connections. */
   fetch?: (url: string, init: RequestInit) => Promise<Response>;
 }
@@ -85,6 +93,7 @@ export class HttpTransport implements ApiTransport {
   readonly #headers: Record<string, string>;
   readonly #timeout: number;
   readonly #stripManagedFields: boolean;
+  readonly #bigInts: boolean;
   readonly #fetch: NonNullable<HttpTransportOptions["fetch"]>;
   readonly #inFlightLimiter = new InFlightLimiter(FETCH_BUDGET);
   #protocol: "http2" | undefined;
@@ -97,6 +106,7 @@ export class HttpTransport implements ApiTransport {
     this.#base = config.server.replace(/\/+$/, "");
     this.#timeout = options.timeout ?? 60_000;
     this.#stripManagedFields = options.stripManagedFields ?? false;
+    this.#bigInts = options.bigInts ?? false;
     this.#fetch = options.fetch ?? portableFetch;
     this.#headers = {
       accept: "application/json",
@@ -153,15 +163,22 @@ export class HttpTransport implements ApiTransport {
   }
 
   create<T = KubeObject>(target: Target, object: object, options?: WriteOptions): Promise<T> {
-    return this.#json<T>("POST", pathOf(target) + writeQuery(options), JSON.stringify(withTypeMeta(target, object)), "application/json");
+    return this.#json<T>(
+      "POST",
+      pathOf(target) + writeQuery(options),
+      jsonSerializer.encodeObject(withTypeMeta(target, object)),
+      "application/json",
+    );
   }
 
-  update<T = KubeObject>(target: Target & { name: string }, object: object, options?: WriteOptions): Promise<T> {
-    return this.#json<T>("PUT", pathOf(target) + writeQuery(options), JSON.stringify(withTypeMeta(target, object)), "application/json");
+  async update<T = KubeObject>(target: Target & { name: string }, object: object, options?: WriteOptions): Promise<T> {
+    const body = await this.#encodeChange(target, withTypeMeta(target, object));
+    return this.#json<T>("PUT", pathOf(target) + writeQuery(options), body, "application/json");
   }
 
-  patch<T = KubeObject>(target: Target & { name: string }, type: PatchType, patch: unknown, options?: WriteOptions): Promise<T> {
-    return this.#json<T>("PATCH", pathOf(target) + writeQuery(options), JSON.stringify(patch), patchTypes[type]);
+  async patch<T = KubeObject>(target: Target & { name: string }, type: PatchType, patch: unknown, options?: WriteOptions): Promise<T> {
+    const body = type === "json" ? jsonSerializer.encodeObject(patch) : await this.#encodeChange(target, patch);
+    return this.#json<T>("PATCH", pathOf(target) + writeQuery(options), body, patchTypes[type]);
   }
 
   delete<T = KubeObject>(target: Target & { name: string }, options?: DeleteOptions): Promise<T> {
@@ -175,7 +192,7 @@ export class HttpTransport implements ApiTransport {
   }
 
   async *watch<T = KubeObject>(target: Target, options: WatchOptions, signal: AbortSignal): AsyncIterable<WatchEvent<T>> {
-    const limit = options.timeoutSeconds ? [timeoutSignal(options.timeoutSeconds * 1000 + WATCH_GRACE)] : [];
+    const limit = options.timeoutSeconds ? [timeoutSignal(Math.min(options.timeoutSeconds * 1000 + WATCH_GRACE, MAX_TIMER_DELAY))] : [];
     const stop = AbortSignal.any([signal, this.#closed.signal, ...limit]);
     let response: Response;
     try {
@@ -193,7 +210,8 @@ export class HttpTransport implements ApiTransport {
       for (;;) {
         const { done, value } = await reader.read();
         if (done) return;
-        for (const event of lines.push(value)) {
+        for (const line of lines.push(value)) {
+          const event = await this.#decode(line);
           if (stop.aborted) return;
           const { type, object } = event as { type: string; object: unknown };
           if (type === "ERROR") throw new StatusError(object as Status);
@@ -211,12 +229,12 @@ export class HttpTransport implements ApiTransport {
   async raw(path: string): Promise<unknown> {
     const response = await this.#send("GET", path, undefined, undefined, AbortSignal.timeout(this.#timeout), true);
     const text = await response.text();
-    return response.headers.get("content-type")?.includes("json") ? deepFreeze(JSON.parse(text)) : text;
+    return response.headers.get("content-type")?.includes("json") ? deepFreeze(await this.#decode(text)) : text;
   }
 
   /** Posts JSON to an arbitrary path, such as one below a proxy subresource. */
   post(path: string, body: unknown): Promise<unknown> {
-    return this.#json("POST", path, JSON.stringify(body), "application/json", false);
+    return this.#json("POST", path, jsonSerializer.encodeObject(body), "application/json", false);
   }
 
   /** Aborts requests in flight. The transport cannot be used afterwards. */
@@ -227,8 +245,35 @@ export class HttpTransport implements ApiTransport {
   async #json<T>(method: string, path: string, body?: string, contentType?: string, freeze = true): Promise<T> {
     const signal = AbortSignal.any([timeoutSignal(this.#timeout), this.#closed.signal]);
     const response = await this.#send(method, path, body, contentType, signal, true);
-    const value = (await response.json()) as T;
+    const value = (await this.#decode(await response.text())) as T;
     return freeze ? deepFreeze(value) : value;
+  }
+
+  /** Decodes an object, a list or a watch event. */
+  async #decode(text: string): Promise<unknown> {
+    const { value } = jsonSerializer.decodeObject(text);
+    if (!hasLongInteger(text)) return value;
+    if (!this.#bigInts) return roundIntegers(value);
+    const { withTypedNumbers } = await import("../api/codec/typed-numbers.ts");
+    const { kind, object } = value as { kind?: string; object?: unknown };
+    withTypedNumbers(kind === undefined ? object : value);
+    return value;
+  }
+
+  /** Encodes an update or a patch. If it has a rounded integer, this first reads the stored object for the exact one. */
+  async #encodeChange(target: Target & { name: string }, change: unknown): Promise<string> {
+    const text = jsonSerializer.encodeObject(change);
+    if (!hasLongInteger(text) || !hasRoundedInteger(change)) return text;
+    const signal = AbortSignal.any([timeoutSignal(this.#timeout), this.#closed.signal]);
+    try {
+      const response = await this.#send("GET", pathOf({ ...target, subresource: undefined }), undefined, undefined, signal, true);
+      const stored = jsonSerializer.decodeObject(await response.text()).value;
+      return jsonSerializer.encodeObject(withStoredIntegers(change, stored));
+    } catch (error) {
+      // An apply may create the object, and a client may be allowed to write what it cannot get.
+      if (isNotFound(error) || isForbidden(error)) return text;
+      throw error;
+    }
   }
 
   /** Sends a request. It is retried on Retry-After, and a GET also on a closed connection. Throws StatusError for an error response. */
@@ -322,7 +367,7 @@ function writeQuery(options?: WriteOptions): string {
 }
 
 function deleteBody(options?: DeleteOptions): string {
-  return JSON.stringify({ kind: "DeleteOptions", apiVersion: "v1", ...options });
+  return jsonSerializer.encodeObject({ kind: "DeleteOptions", apiVersion: "v1", ...options });
 }
 
 /** Returns the server's Status, or builds one from a proxy's response. */

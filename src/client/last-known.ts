@@ -6,6 +6,7 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { KubeList, KubeObject } from "../api/object.ts";
 import { gone } from "../api/status.ts";
+import { stringifyJson } from "../platform/bigint-json.ts";
 import { readJson, writeAtomic } from "../platform/files.ts";
 import { logger } from "../platform/log.ts";
 import { type Clock, realClock, type Timer } from "../platform/time/clock.ts";
@@ -57,9 +58,7 @@ class Mirror {
     if (!this.#timer) return;
     this.#timer.cancel();
     this.#timer = undefined;
-    const text = JSON.stringify(
-      Array.from(this.objects.values(), (o) => ({ ...o, metadata: { ...o.metadata, managedFields: undefined } })),
-    );
+    const text = stringifyJson(Array.from(this.objects.values(), (o) => ({ ...o, metadata: { ...o.metadata, managedFields: undefined } })));
     this.#notBefore = this.#clock.elapsed() + text.length / WRITE_RATE;
     try {
       writeAtomic(this.#file, text, 0o600);

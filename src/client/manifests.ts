@@ -27,8 +27,8 @@ function dedented(text: string): string {
 export async function parseManifests(manifests: Manifests): Promise<KubeObject[]> {
   if (typeof manifests !== "string") return objectsIn(manifests);
   // The YAML parser is loaded only for text.
-  const { parseDocuments } = await import("../api/config/documents.ts");
-  return parseDocuments(dedented(manifests), { allowDuplicates: true, preserveInt64: true }).flatMap(objectsIn);
+  const { parseManifestDocuments } = await import("../api/config/documents.ts");
+  return parseManifestDocuments(dedented(manifests), { allowDuplicates: true }).flatMap(objectsIn);
 }
 
 /** Validates and flattens parsed manifests. Error messages omit field values, because they are logged and a manifest may be a Secret. */

@@ -1,6 +1,7 @@
 // Watches an object until it meets a condition.
 import type { KubeObject } from "../api/object.ts";
 import { isGone } from "../api/status.ts";
+import { stringifyJson } from "../platform/bigint-json.ts";
 import { MAX_TIMER_DELAY } from "../platform/time/clock.ts";
 import type { Collection } from "./resources.ts";
 import type { ApiTransport } from "./transport.ts";
@@ -102,5 +103,5 @@ function statusSummary(object: KubeObject): string {
   const conditions = conditionsOf(object).map(({ type, status, reason, message }) =>
     [`${type}=${status}`, reason && `(${reason})`, message].filter(Boolean).join(" "),
   );
-  return conditions.join("; ") || JSON.stringify((object as { status?: object }).status ?? {}).slice(0, 500);
+  return conditions.join("; ") || stringifyJson((object as { status?: object }).status ?? {}).slice(0, 500);
 }

@@ -1,13 +1,13 @@
 import { Buffer } from "../platform/buffer.ts";
 
-/** Parses the newline-delimited JSON of a watch. */
+/** Splits the newline-delimited JSON of a watch. */
 export class JsonLines {
   /** The chunks of an incomplete line. */
   #partialLine: Uint8Array[] = [];
 
-  /** Returns the values whose lines end in this chunk. Throws a SyntaxError for invalid JSON. */
-  push(chunk: Uint8Array): unknown[] {
-    const values: unknown[] = [];
+  /** Returns the lines that end in this chunk, without empty ones. */
+  push(chunk: Uint8Array): string[] {
+    const lines: string[] = [];
     let start = 0;
     for (;;) {
       const end = chunk.indexOf(10, start);
@@ -18,11 +18,11 @@ export class JsonLines {
         line = Buffer.concat(this.#partialLine);
         this.#partialLine = [];
       }
-      if (line.length > 0) values.push(JSON.parse(Buffer.from(line.buffer, line.byteOffset, line.byteLength).toString("utf8")));
+      if (line.length > 0) lines.push(Buffer.from(line.buffer, line.byteOffset, line.byteLength).toString("utf8"));
       start = end + 1;
     }
     // Copy the bytes, because the reader may reuse the chunk's memory.
     if (start < chunk.length) this.#partialLine.push(chunk.slice(start));
-    return values;
+    return lines;
   }
 }

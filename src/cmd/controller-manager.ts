@@ -55,6 +55,7 @@ export default componentCommand({
     checkControllers(controllers, gates, (warning) => logger("kube-controller-manager").warn(warning));
     const config = await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {});
     const transport = new HttpTransport(config, {
+      bigInts: true,
       userAgent: userAgentOf("kube-controller-manager", settings.kubernetesVersion),
       stripManagedFields: true,
     });

@@ -39,6 +39,7 @@ export default componentCommand({
     const transport = new HttpTransport(await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {}), {
       userAgent: userAgentOf("kube-scheduler", settingsOf(schedulerOptions, o).kubernetesVersion),
       stripManagedFields: true,
+      bigInts: true,
     });
     const create = await schedulerFactory(o.config, o.plugin);
     const scheduler = create({ transport, ...settingsOf(schedulerOptions, o) });

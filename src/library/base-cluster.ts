@@ -10,6 +10,7 @@ import { type Condition, type Explainer, hasCondition, type WaitOptions, waitFor
 import type { BaseBackend } from "./backend.ts";
 import { type Fault, type FaultRules, Faults, faultRules } from "./faults.ts";
 import { waitOptionRules } from "./options.ts";
+import { withSerializableIntegers } from "./serializable.ts";
 
 /** A built-in kind such as "apps/v1/Deployment", or the result of `collection`. */
 export type KindOrCollection = keyof Kinds | Collection<KubeObject>;
@@ -51,7 +52,8 @@ export abstract class BaseCluster<B extends BaseBackend<B>> implements AsyncDisp
   clientOf(user: string, ...groups: string[]): Client {
     checkArgument("clientOf", "user", user, "string");
     for (const group of groups) checkArgument("clientOf", "each group", group, "string");
-    const client = new Client(this.#faults.wrap(this.backend.transport(user, ...groups)), FIELD_MANAGER);
+    const transport = withSerializableIntegers(this.backend.transport(user, ...groups));
+    const client = new Client(this.#faults.wrap(transport), FIELD_MANAGER);
     client.environment = this.#environment;
     return client;
   }

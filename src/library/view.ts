@@ -3,6 +3,7 @@ import { type KubeObject, parseApiVersion } from "../api/object.ts";
 import { StatusError } from "../api/status.ts";
 import type { ApiServer } from "../apiserver/mod.ts";
 import { checkArgument } from "../client/check-arguments.ts";
+import { stringifyJson } from "../platform/bigint-json.ts";
 import { Buffer } from "../platform/buffer.ts";
 import { MemoryStore } from "../store/memory.ts";
 import { apiServerApp } from "./hono-app.ts";
@@ -41,7 +42,7 @@ async function start(objects: ReadonlyMap<string, Buffer>): Promise<ApiServer> {
 
 function encode(object: KubeObject): Buffer {
   const { resourceVersion: _, ...metadata } = object.metadata;
-  return Buffer.from(JSON.stringify({ ...object, metadata }));
+  return Buffer.from(stringifyJson({ ...object, metadata }));
 }
 
 /**

@@ -1,6 +1,7 @@
 // Structured log lines in klog's text format (k8s.io/klog/v2), to stderr:
 //   I0102 15:04:05.000000    1234 kubelet] Pod started pod="default/hello"
 
+import { stringifyJson } from "./bigint-json.ts";
 import { writeLogLine } from "./log-output.ts";
 import { processId } from "./process-info.ts";
 
@@ -68,7 +69,7 @@ function header(severity: string, name: string): string {
 function value(v: unknown): string {
   if (v instanceof Error) return JSON.stringify(v.message);
   if (typeof v === "number" || typeof v === "boolean" || v === null) return String(v);
-  return typeof v === "string" ? JSON.stringify(v) : (JSON.stringify(v) ?? String(v));
+  return typeof v === "string" ? JSON.stringify(v) : (stringifyJson(v) ?? String(v));
 }
 
 function format(fields?: Fields): string {

@@ -10,6 +10,7 @@ import { pvcNamesOf } from "../api/rules/pod-references.ts";
 import { isTerminal } from "../api/rules/pods.ts";
 import { effectiveRequests, podRequests, resourceAmount } from "../api/rules/resources.ts";
 import { findUntoleratedTaint, toleratesUnschedulable } from "../api/rules/taints.ts";
+import { stringifyJson } from "../platform/bigint-json.ts";
 import { affinityTerms, termMayMatch } from "./affinity-terms.ts";
 import type { DeviceEvent } from "./devices/model.ts";
 import { type PodInfo, podKey } from "./pod-info.ts";
@@ -167,7 +168,7 @@ export function isPodWorthRequeuing({ key, pod, profile }: PodInfo, plugins: Rea
   return false;
 }
 
-const same = (a: unknown, b: unknown) => JSON.stringify(a ?? null) === JSON.stringify(b ?? null);
+const same = (a: unknown, b: unknown) => stringifyJson(a ?? null) === stringifyJson(b ?? null);
 
 /** The cluster events that a node update causes. */
 export function nodeEvents(before: coreV1.Node, node: coreV1.Node): ClusterEvent[] {

@@ -12,6 +12,7 @@ import { EventRecorder, referenceTo } from "../client/events.ts";
 import { type Informer, InformerFactory } from "../client/informer.ts";
 import { type Collection, collection, nodes, pods } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
+import { stringifyJson } from "../platform/bigint-json.ts";
 import type { Component } from "../platform/component.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { type Clock, realClock } from "../platform/time/clock.ts";
@@ -212,7 +213,7 @@ export class Simulation implements Component {
 
   async #reload(): Promise<void> {
     const rules = Map.groupBy([...this.#configuredRules, ...this.#compileClusterStages()], (rule) => rule.kind);
-    const key = JSON.stringify([...rules].map(([kind, kindRules]) => [kind, kindRules.map((r) => r.name)]));
+    const key = stringifyJson([...rules].map(([kind, kindRules]) => [kind, kindRules.map((r) => r.name)]));
     const versions = (this.#stages?.lister.list() ?? []).map((s) => s.metadata.resourceVersion).join();
     // An earlier reload may already have covered this change.
     if (this.#fingerprint === key + versions) return;

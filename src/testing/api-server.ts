@@ -9,6 +9,7 @@ import type { StoreClient } from "../client/etcd.ts";
 import { type KeyPair, Pki } from "../cluster/certificates/pki.ts";
 import { explainers } from "../cluster/model/explainers.ts";
 import { serveConsole } from "../console/mod.ts";
+import { stringifyJson } from "../platform/bigint-json.ts";
 import { MemoryStore } from "../store/memory.ts";
 
 /** A response with its parsed JSON body. */
@@ -91,7 +92,7 @@ export async function startApiServer({
     const response = await fetch(server + path, {
       method,
       headers: { "content-type": type },
-      body: body === undefined ? undefined : JSON.stringify(method === "POST" || method === "PUT" ? await withTypeMeta(path, body) : body),
+      body: body === undefined ? undefined : stringifyJson(method === "POST" || method === "PUT" ? await withTypeMeta(path, body) : body),
       tls: { ca: pki.ca.cert, cert: admin.cert, key: admin.key },
     });
     const isText = response.status === 404 && response.headers.get("content-type")?.startsWith("text/plain");

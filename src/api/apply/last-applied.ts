@@ -2,9 +2,9 @@
 // (apimachinery's lastAppliedManager and lastAppliedUpdater).
 
 import { Buffer } from "../../platform/buffer.ts";
-import { parseJsonInt64 } from "../codec/exact.ts";
 import { goJson } from "../codec/go-json.ts";
 import { parseJsonStrict } from "../codec/strict.ts";
+import { withTypedNumbers } from "../codec/typed-numbers.ts";
 import type { MergeType } from "../merge-type.ts";
 import { MAX_ANNOTATIONS_BYTES } from "../validation/meta.ts";
 import { compare } from "./compare.ts";
@@ -23,7 +23,7 @@ export function lastAppliedPaths(type: MergeType, live: Json, apiVersion: string
   const text = annotationsOf(live.metadata)[LAST_APPLIED];
   if (typeof text !== "string") return emptySet;
   try {
-    const applied = parseJsonStrict(text, parseJsonInt64).value as Json | null;
+    const applied = withTypedNumbers(parseJsonStrict(text).value) as Json | null;
     if (applied?.apiVersion !== apiVersion) return emptySet;
     // Throws if a list of the object has a key twice. Upstream then allows no takeover either.
     validateTyped(type, live);

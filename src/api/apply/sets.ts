@@ -1,6 +1,9 @@
 // Sets of field paths, kept in the format of metav1.FieldsV1: an object whose members are path elements ("f:name", `k:{"name":"a"}`,
 // `v:"x"`, "i:0"). An element belongs to the set itself when its object is empty or holds ".". Sets are never changed once built;
 // operations share what stays the same.
+
+import { stringifyJson } from "../../platform/bigint-json.ts";
+import { parseJson } from "../codec/exact.ts";
 import { goEscaped } from "../codec/go-json.ts";
 import { isInterned } from "../codec/raw-json.ts";
 
@@ -188,10 +191,10 @@ export function formatPath(path: readonly string[]): string {
       if (element.startsWith("f:")) return `.${rest}`;
       if (element.startsWith("v:")) return `[=${rest}]`;
       if (element.startsWith("i:")) return `[${rest}]`;
-      const key = JSON.parse(rest) as Record<string, unknown>;
+      const key = parseJson(rest) as Record<string, unknown>;
       const parts = Object.keys(key)
         .sort()
-        .map((k) => `${k}=${JSON.stringify(key[k])}`);
+        .map((k) => `${k}=${stringifyJson(key[k])}`);
       return `[${parts.join(",")}]`;
     })
     .join("");

@@ -1,5 +1,6 @@
 // Derives structured-merge-diff's types from the schema table.
 
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import { goJson } from "../codec/go-json.ts";
 import { memo } from "../memo.ts";
 import { type LeafType, type ListType, type MergeType, type SetType, type StructType, untyped } from "../merge-type.ts";
@@ -97,7 +98,7 @@ export function listElementKey(type: ListType | SetType, element: unknown): stri
     // An explicit null is a key like any other value, and is not defaulted.
     const { [k]: value = type.defaults[k] } = element as Json;
     if (value === undefined) continue;
-    text += `${text === "" ? "" : ","}${quoteJson(k)}:${typeof value === "string" ? keyText(value) : JSON.stringify(value)}`;
+    text += `${text === "" ? "" : ","}${quoteJson(k)}:${typeof value === "string" ? keyText(value) : stringifyJson(value)}`;
   }
   return text === "" ? undefined : `k:{${text}}`;
 }

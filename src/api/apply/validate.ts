@@ -1,4 +1,6 @@
 // Checks an applied configuration against its type (structured-merge-diff, typed/validate.go).
+
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import { isObject } from "../equal.ts";
 import type { ListType, MergeType, Scalar, SetType } from "../merge-type.ts";
 import { goText } from "../patch/errors.ts";
@@ -23,7 +25,7 @@ function goType(value: unknown): string {
 function mismatch(expected: Scalar | "map" | "list", value: unknown): string {
   if (expected === "numeric") return `expected numeric (int or float), got ${goType(value)}`;
   if (expected !== "string") return `expected ${expected}, got &{${goText(value)}}`;
-  const literal = typeof value === "object" ? `${goType(value)}{${JSON.stringify(value).slice(1, -1)}}` : value;
+  const literal = typeof value === "object" ? `${goType(value)}{${stringifyJson(value).slice(1, -1)}}` : value;
   return `expected string, got &value.valueUnstructured{Value:${literal}}`;
 }
 

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { decodeCbor, decodeCborSequence, encodeCbor } from "./cbor.ts";
+import { parseJson } from "./exact.ts";
 
 const hex = (text: string) => Uint8Array.from(Buffer.from(text.replaceAll(" ", ""), "hex"));
 
@@ -27,7 +28,7 @@ test("invalid and unsupported CBOR is rejected", () => {
 test("any JSON value comes back as it was", () => {
   fc.assert(
     fc.property(fc.jsonValue(), (value) => {
-      const clean = JSON.parse(JSON.stringify(value));
+      const clean = parseJson(JSON.stringify(value));
       expect(decodeCbor(encodeCbor(clean))).toEqual(clean);
     }),
   );

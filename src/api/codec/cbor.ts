@@ -5,6 +5,8 @@ import { Buffer } from "../../platform/buffer.ts";
 import { Decoder, Encoder, Tag } from "../../platform/cbor.ts";
 import { setKey } from "../equal.ts";
 import { timestamp } from "../rules/time.ts";
+import { fitsInt64, integerOf, untypedInteger } from "./exact.ts";
+import type { Serializer } from "./serializer.ts";
 import { MAX_DEPTH } from "./strict.ts";
 
 /** The input is invalid CBOR, or has a value that JSON cannot represent. */
@@ -17,7 +19,7 @@ const SELF_DESCRIBED_TAG = 55799;
 /** The CBOR tags that mark a byte string for conversion to base64url, base64 or base16 text in JSON (RFC 8949, 3.4.5.2). */
 const encodingsByTag: Record<number, BufferEncoding> = { 21: "base64url", 22: "base64", 23: "hex" };
 
-const decoder = new Decoder({ mapsAsObjects: false, useRecords: false, int64AsNumber: true, tagUint8Array: false } as never);
+const decoder = new Decoder({ mapsAsObjects: false, useRecords: false, tagUint8Array: false } as never);
 const encoder = new Encoder({ mapsAsObjects: true, useRecords: false, tagUint8Array: false, variableMapSize: true } as never);
 
 const text = (bytes: Uint8Array, encoding: BufferEncoding = "utf8") =>
@@ -34,7 +36,9 @@ interface Budget {
 function toJsonValue(value: unknown, budget: Budget, depth = 1): unknown {
   budget.bytes -= 1 + (typeof value === "string" || value instanceof Uint8Array ? value.length : 0);
   if (budget.bytes < 0) throw new CborError("shared and packed CBOR values are not supported");
-  if (typeof value === "bigint") return Number(value);
+  if (typeof value === "bigint" && !fitsInt64(value)) throw new CborError(`cbor: ${value} overflows Go's int64`);
+  if (typeof value === "bigint") return untypedInteger(value);
+  if (typeof value === "number" && !Number.isFinite(value)) throw new CborError(`cbor: floating-point ${value} is not supported`);
   if (typeof value !== "object" || value === null) return value === undefined ? null : value;
   if (depth > MAX_DEPTH) throw new CborError(`exceeded max depth of ${MAX_DEPTH}`);
   if (Array.isArray(value)) return value.map((item) => toJsonValue(item, budget, depth + 1));
@@ -78,11 +82,29 @@ export function decodeCborSequence(bytes: Uint8Array): unknown[] {
   );
 }
 
+/** A copy without undefined members, and with a BigInt for each integer beyond 32 bits, which cbor-x would write as a float. */
+function withCborIntegers(value: unknown): unknown {
+  if (typeof value === "number") {
+    const isWide = Number.isInteger(value) && (value < -(2 ** 31) || value >= 2 ** 32) && Math.abs(value) < 2 ** 63;
+    return isWide ? integerOf(value) : value;
+  }
+  if (typeof value !== "object" || value === null) return value;
+  if (Array.isArray(value)) return value.map(withCborIntegers);
+  const copy: Record<string, unknown> = {};
+  for (const [key, member] of Object.entries(value)) if (member !== undefined) setKey(copy, key, withCborIntegers(member));
+  return copy;
+}
+
 /** Encodes a JSON value as one CBOR item, prefixed with the self-described CBOR tag. */
 export function encodeCbor(value: unknown): Uint8Array<ArrayBuffer> {
-  const body = encoder.encode(value);
+  const body = encoder.encode(withCborIntegers(value));
   const out = new Uint8Array(selfDescribed.length + body.length);
   out.set(selfDescribed);
   out.set(body, selfDescribed.length);
   return out;
 }
+
+export const cborSerializer: Serializer<Uint8Array> = {
+  decodeObject: (bytes) => ({ value: decodeCbor(bytes) }),
+  encodeObject: encodeCbor,
+};

@@ -1,43 +1,85 @@
-// Integers beyond 2^53. Custom resources keep all 64 bits, as in Go, so these integers are held as BigInts, which
-// JSON.stringify writes as plain numbers.
-
-import { enableBigIntJson } from "../../platform/bigint-json.ts";
+// Go's 64-bit integers in JavaScript's types. In untyped JSON, such as a custom resource, an int64 that a double would round is a
+// BigInt. A typed int64 field is always a number. Serialize anything that may hold untyped JSON with `stringifyJson`.
 import { setKey } from "../equal.ts";
 
-type Reviver = (this: unknown, key: string, value: unknown, context: { readonly source: string }) => unknown;
-const json = JSON as unknown as { parse(text: string, reviver: Reviver): unknown };
+/** The largest double in the range of int64. Go's MaxInt64 rounds to 2^63, which clients cannot decode and protobuf makes negative. */
+export const MAX_INT64_DOUBLE = 2 ** 63 - 1024;
 
-/** Whether JSON.rawJSON and a reviver's source text are available. Node.js 20 lacks both, but only client code runs on Node.js. */
-export const hasExactJson = "rawJSON" in JSON;
+/** The number of digits from which an integer can exceed 2^53. */
+const LONG_DIGITS = 16;
 
-if (hasExactJson) enableBigIntJson();
+export const fitsInt64 = (integer: bigint): boolean => BigInt.asIntN(64, integer) === integer;
 
-/** Matches numbers that are too long for a double. */
-const LONG = /\d{16}/;
-const INTEGER = /^-?\d+$/;
-/** Outside this range, Go also decodes a number as a float. */
-const [MIN_INT64, MAX_INT64] = [-(2n ** 63n), 2n ** 63n - 1n];
+/** The nearest double in the range of int64. */
+export const roundInt64 = (integer: bigint | number): number => Math.max(-MAX_INT64_DOUBLE, Math.min(Number(integer), MAX_INT64_DOUBLE));
 
-/** Whether a text may contain an integer beyond 2^53. */
-export const hasLongNumber = (text: string): boolean => LONG.test(text);
+/** An integer as untyped JSON holds it. Outside the range of int64, Go also decodes a number as a float. */
+export const untypedInteger = (integer: bigint): bigint | number =>
+  fitsInt64(integer) && !Number.isSafeInteger(Number(integer)) ? integer : Number(integer);
 
-const fitsInt64 = (integer: bigint) => integer >= MIN_INT64 && integer <= MAX_INT64;
+/**
+ * The integer that a whole number below 10^21 stands for: the one that JSON shows. Beyond 2^53 its last digits differ from those of
+ * the double, so binary formats must write this to agree with JSON.
+ */
+export const integerOf = (whole: number): bigint => BigInt(String(whole));
 
-/** Converts a parser's BigInts to numbers, except for int64 values that a double would round. */
-export function narrowBigInts(value: unknown): unknown {
-  if (typeof value === "bigint") return fitsInt64(value) && !Number.isSafeInteger(Number(value)) ? value : Number(value);
-  if (Array.isArray(value)) return value.map(narrowBigInts);
+/** Replaces each BigInt of a decoded value, in place, with the nearest number. */
+export function roundIntegers<T>(value: T): T {
+  if (typeof value === "bigint") return roundInt64(value) as T;
   if (typeof value !== "object" || value === null) return value;
-  for (const [key, member] of Object.entries(value)) setKey(value as Record<string, unknown>, key, narrowBigInts(member));
+  for (const [key, member] of Object.entries(value)) setKey(value as Record<string, unknown>, key, roundIntegers(member));
   return value;
 }
 
-/** Like JSON.parse, but returns int64 values beyond 2^53 as BigInts instead of rounding them. */
-export function parseJsonInt64(text: string): unknown {
-  if (!hasLongNumber(text)) return JSON.parse(text);
-  return json.parse(text, (_, value, { source }) => {
-    if (typeof value !== "number" || Number.isSafeInteger(value) || !INTEGER.test(source)) return value;
-    const integer = BigInt(source);
-    return fitsInt64(integer) ? integer : value;
-  });
+const isDigit = (code: number): boolean => code >= 48 && code <= 57;
+
+/** Whether a JSON text may have an integer beyond 2^53. It reads about one character in sixteen. */
+export function hasLongInteger(text: string): boolean {
+  for (let at = LONG_DIGITS - 1; at < text.length; at += LONG_DIGITS) {
+    if (!isDigit(text.charCodeAt(at))) continue;
+    let start = at;
+    while (isDigit(text.charCodeAt(start - 1))) start--;
+    while (isDigit(text.charCodeAt(at))) at++;
+    // Digests and container IDs have long runs of digits too, but those end in a letter or a quote.
+    if (at - start >= LONG_DIGITS && !/[a-zA-Z"]/.test(text.charAt(at))) return true;
+  }
+  return false;
+}
+
+/** The offset after the string that starts at `start`. */
+function endOfString(text: string, start: number): number {
+  let at = start + 1;
+  while (text[at] !== '"') at += text[at] === "\\" ? 2 : 1;
+  return at + 1;
+}
+
+/** Turns the long integers of a valid JSON text into strings. */
+function quoteLongIntegers(text: string): string {
+  const token = /"|-?\d[\d.eE+-]*/g;
+  let quoted = "";
+  let copied = 0;
+  for (let match = token.exec(text); match; match = token.exec(text)) {
+    if (match[0] === '"') token.lastIndex = endOfString(text, match.index);
+    // An int64 has at most 19 digits.
+    else if (/^-?\d{16,19}$/.test(match[0])) {
+      quoted += `${text.slice(copied, match.index)}"${match[0]}"`;
+      copied = token.lastIndex;
+    }
+  }
+  return quoted + text.slice(copied);
+}
+
+/** Takes the digits of each number of `rounded` that is a string in `quoted`. */
+function withExactIntegers(rounded: unknown, quoted: unknown): unknown {
+  if (typeof rounded === "number" && typeof quoted === "string") return untypedInteger(BigInt(quoted));
+  if (typeof rounded !== "object" || rounded === null) return rounded;
+  const members = rounded as Record<string, unknown>;
+  for (const key in members) setKey(members, key, withExactIntegers(members[key], (quoted as typeof members)[key]));
+  return rounded;
+}
+
+/** Like JSON.parse, but an int64 beyond 2^53 becomes a BigInt. A reviver could not do this on Node.js 20, which hides the source text. */
+export function parseJson(text: string): unknown {
+  const rounded: unknown = JSON.parse(text);
+  return hasLongInteger(text) ? withExactIntegers(rounded, JSON.parse(quoteLongIntegers(text))) : rounded;
 }

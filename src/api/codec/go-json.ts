@@ -8,6 +8,7 @@ const isIndex = (key: string) => /^(0|[1-9]\d*)$/.test(key);
 
 function serialize(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(serialize).join()}]`;
+  if (typeof value === "bigint") return String(value);
   if (typeof value !== "object" || value === null) return JSON.stringify(value ?? null);
   const members = Object.entries(value).filter(([, member]) => member !== undefined);
   if (members.some(([key]) => isIndex(key))) members.sort(([a], [b]) => (a < b ? -1 : 1));

@@ -2,11 +2,13 @@
 // and reported, quantities and times are canonicalized, empty optional values are omitted, and fields that Go always
 // writes are added.
 
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import type { Decoded, DecodeOptions } from "../decoded.ts";
 import { copy, setKey } from "../equal.ts";
 import { MAX_STRICT_ERRORS } from "../limits.ts";
 import { canonicalQuantity, roundedUpToMilli } from "../quantity.ts";
 import { type FieldSchema, type MessageSchema, messageSchema } from "../schema.ts";
+import { fitsInt64, roundInt64 } from "./exact.ts";
 import { isInterned } from "./raw-json.ts";
 import { cachedCanonicalForm } from "./shared-messages.ts";
 import { canonicalMicroTime, canonicalTime, formatDuration, parseDuration } from "./time.ts";
@@ -75,7 +77,7 @@ class Decoder {
 }
 
 const kindOfValue = (v: unknown): string =>
-  Array.isArray(v) ? "array" : typeof v === "boolean" ? "bool" : typeof v === "object" ? "object" : typeof v;
+  Array.isArray(v) ? "array" : typeof v === "boolean" ? "bool" : typeof v === "bigint" ? "number" : typeof v;
 
 const text: Decode = (d, v, f) => {
   if (typeof v !== "string") throw d.mismatch(kindOfValue(v), f.goType);
@@ -85,21 +87,25 @@ const bool: Decode = (d, v, f) => {
   if (typeof v !== "boolean") throw d.mismatch(kindOfValue(v), f.goType);
   return v;
 };
+const isNumeric = (v: unknown): v is number | bigint => typeof v === "number" || typeof v === "bigint";
+const fitsInt32 = (v: number | bigint): boolean => (Number(v) | 0) === Number(v);
+
 const int32: Decode = (d, v, f) => {
-  if (typeof v !== "number") throw d.mismatch(kindOfValue(v), f.goType);
-  if ((v | 0) !== v) throw d.mismatch(`number ${v}`, f.goType);
-  return v;
+  if (!isNumeric(v)) throw d.mismatch(kindOfValue(v), f.goType);
+  if (!fitsInt32(v)) throw d.mismatch(`number ${v}`, f.goType);
+  return Number(v);
 };
-/** The largest double in the range of int64. Go's MaxInt64 rounds to 2^63, which clients cannot decode and protobuf makes negative. */
-export const MAX_INT64_DOUBLE = 2 ** 63 - 1024;
 const int64: Decode = (d, v, f) => {
-  if (typeof v !== "number") throw d.mismatch(kindOfValue(v), f.goType);
-  if (!Number.isInteger(v) || Math.abs(v) > 2 ** 63) throw d.mismatch(`number ${v}`, f.goType);
-  return Math.abs(v) > MAX_INT64_DOUBLE ? Math.sign(v) * MAX_INT64_DOUBLE : v;
+  if (!isNumeric(v)) throw d.mismatch(kindOfValue(v), f.goType);
+  // A decoder gives a BigInt for the least int64, so the double -2^63 is an integer below it.
+  const fits = typeof v === "bigint" ? fitsInt64(v) : Number.isInteger(v) && Math.abs(v) < 2 ** 63;
+  if (!fits) throw d.mismatch(`number ${v}`, f.goType);
+  return roundInt64(v);
 };
 const double: Decode = (d, v, f) => {
-  if (typeof v !== "number") throw d.mismatch(kindOfValue(v), f.goType);
-  return v;
+  if (!isNumeric(v)) throw d.mismatch(kindOfValue(v), f.goType);
+  if (!Number.isFinite(Number(v))) throw d.mismatch(`number ${v}`, f.goType);
+  return Number(v);
 };
 
 const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
@@ -136,19 +142,30 @@ const duration: Decode = (d, v) => {
 const quantity: Decode = (_d, v) => {
   if (typeof v === "string" || typeof v === "number")
     return withDecodeErrors(() => canonicalQuantity(typeof v === "string" ? v.trim() : v));
-  return withDecodeErrors(() => canonicalQuantity(JSON.stringify(v)));
+  return withDecodeErrors(() => canonicalQuantity(stringifyJson(v)));
 };
 const intOrString: Decode = (d, v) => {
   if (typeof v === "string") return v;
-  if (typeof v !== "number") throw valueMismatch(d, v, "int32");
-  if ((v | 0) !== v) throw new DecodeError(`json: cannot unmarshal number ${v} into Go value of type int32`);
-  return v;
+  if (!isNumeric(v)) throw valueMismatch(d, v, "int32");
+  if (!fitsInt32(v)) throw new DecodeError(`json: cannot unmarshal number ${v} into Go value of type int32`);
+  return Number(v);
 };
 /** Errors from Go's custom unmarshalers do not name the field. */
 const valueMismatch = (_d: Decoder, v: unknown, type: string) =>
   new DecodeError(`json: cannot unmarshal ${kindOfValue(v)} into Go value of type ${type}`);
 
-const raw: Decode = (_d, v) => (isInterned(v) ? v : copy(v));
+/** Throws a DecodeError for NaN and infinities, which JSON would store as null. */
+export function rejectNonFinite(value: unknown): void {
+  if (typeof value === "number" && !Number.isFinite(value))
+    throw new DecodeError(`json: cannot unmarshal number ${value} into Go value of type float64`);
+  if (typeof value === "object") for (const key in value) rejectNonFinite((value as Json)[key]);
+}
+
+const raw: Decode = (_d, v) => {
+  if (isInterned(v)) return v;
+  rejectNonFinite(v);
+  return copy(v);
+};
 
 const stringList: Decode = (d, v, f) => {
   if (!Array.isArray(v)) throw d.mismatch(kindOfValue(v), f.goType);

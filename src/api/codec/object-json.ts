@@ -1,5 +1,7 @@
 // A faster JSON.stringify for objects with managedFields. JavaScriptCore leaves its fast path for the whole object if a
 // key needs escapes, as `k:{"type":"Ready"}` does. So field sets are serialized separately, and cached.
+
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import type { KubeObject } from "../object.ts";
 import { fieldsJson } from "./raw-json.ts";
 
@@ -15,17 +17,17 @@ const isMetadataFirst = (object: object): boolean => {
   return false;
 };
 
-/** Returns the same text as JSON.stringify. */
+/** Returns the same text as stringifyJson. */
 export function objectJson(object: KubeObject): string {
   const managers = object.metadata?.managedFields;
-  if (!managers?.length || !isMetadataFirst(object)) return JSON.stringify(object);
+  if (!managers?.length || !isMetadataFirst(object)) return stringifyJson(object);
   const fields: string[] = [];
   const managedFields = managers.map((manager) => {
     if (!manager.fieldsV1) return manager;
     fields.push(fieldsJson(manager.fieldsV1));
     return { ...manager, fieldsV1: 0 };
   });
-  const skeleton = JSON.stringify({ ...object, metadata: { ...object.metadata, managedFields } });
+  const skeleton = stringifyJson({ ...object, metadata: { ...object.metadata, managedFields } });
   let text = "";
   let from = 0;
   for (const part of fields) {

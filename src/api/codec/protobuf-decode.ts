@@ -5,6 +5,7 @@ import { setKey } from "../equal.ts";
 import { kindRowKey, kindRows } from "../kind-rows.ts";
 import { parseApiVersion } from "../object.ts";
 import { type FieldSchema, type MessageSchema, messageSchema, type ScalarName } from "../schema.ts";
+import { parseJson, roundInt64 } from "./exact.ts";
 import { magic } from "./protobuf-encode.ts";
 import { parseInternedJson } from "./raw-json.ts";
 import { MAX_INTERNED_MESSAGE_BYTES, MessageInterner } from "./shared-messages.ts";
@@ -29,7 +30,7 @@ const scalarReads: Record<ScalarName, (r: Reader) => unknown> = {
   bytes: (r) => r.base64(),
   bool: (r) => r.varint() !== 0,
   int32: (r) => r.varint() | 0,
-  int64: (r) => r.varint(),
+  int64: (r) => roundInt64(r.varint()),
   uint32: (r) => r.varint(),
   uint64: (r) => r.varint(),
   double: (r) => r.double(),
@@ -99,7 +100,7 @@ const customReaders: Record<string, (r: Reader) => unknown> = {
       else x.skip(wire);
     });
     if (!raw || raw.length === 0) return null;
-    return isProtobuf(raw) ? decodeEmbeddedObject(raw) : JSON.parse(Buffer.from(raw.buffer, raw.byteOffset, raw.length).toString("utf8"));
+    return isProtobuf(raw) ? decodeEmbeddedObject(raw) : parseJson(Buffer.from(raw.buffer, raw.byteOffset, raw.length).toString("utf8"));
   },
   STRING_LIST: (r) => {
     const list: string[] = [];
@@ -236,7 +237,7 @@ export function decodeProtobuf(
 ): Json {
   const { apiVersion, kind, raw, contentType } = unwrapMessage(bytes);
   const type = { apiVersion, kind };
-  if (contentType === "application/json") return JSON.parse(Buffer.from(raw).toString("utf8")) as Json;
+  if (contentType === "application/json") return parseJson(Buffer.from(raw).toString("utf8")) as Json;
   const schema = schemaOf(type);
   if (!schema) throw new WireError(`no kind ${JSON.stringify(kind)} is registered for version ${JSON.stringify(apiVersion)}`);
   return { kind, apiVersion, ...decodeMessage(schema, raw, intern) };

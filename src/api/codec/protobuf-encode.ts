@@ -2,6 +2,7 @@
 // written and maps are sorted.
 
 import { type FieldSchema, type MessageSchema, messageSchema, type ScalarName } from "../schema.ts";
+import { integerOf, roundInt64 } from "./exact.ts";
 import { cachedGoJson } from "./raw-json.ts";
 import { parseDuration, parseInstant } from "./time.ts";
 import { ReverseWriter, Wire } from "./wire.ts";
@@ -39,7 +40,7 @@ const scalarWrites: Record<ScalarName, { wire: Wire; write: Write; zero: unknown
   bytes: { wire: Wire.Bytes, write: (w, v: string) => w.base64(v), zero: undefined },
   bool: { wire: Wire.Varint, write: (w, v: boolean) => w.varint(v ? 1 : 0), zero: false },
   int32: { wire: Wire.Varint, write: (w, v: number) => w.int(v), zero: 0 },
-  int64: { wire: Wire.Varint, write: (w, v: number) => w.int(v), zero: 0 },
+  int64: { wire: Wire.Varint, write: (w, v: number) => (Number.isSafeInteger(v) ? w.int(v) : w.int64(integerOf(roundInt64(v)))), zero: 0 },
   uint32: { wire: Wire.Varint, write: (w, v: number) => w.varint(v), zero: 0 },
   uint64: { wire: Wire.Varint, write: (w, v: number) => w.varint(v), zero: 0 },
   double: { wire: Wire.Fixed64, write: (w, v: number) => w.double(v), zero: 0 },

@@ -1,6 +1,9 @@
 // Interns FieldsV1 values, which protobuf holds as JSON text. All pods of a Deployment have the same field sets, so
 // each is parsed, serialized and stored once.
+
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import { deepFreeze } from "../equal.ts";
+import { parseJson } from "./exact.ts";
 import { goJson } from "./go-json.ts";
 
 const MAX_ENTRIES = 5000;
@@ -70,7 +73,7 @@ const isUnique = (text: string) => text.includes('"k:{\\"ip\\":');
 export function parseInternedJson(text: string): unknown {
   const cached = internedByText.get(text);
   if (cached) return cached;
-  const value = JSON.parse(text) as unknown;
+  const value = parseJson(text);
   return isFields(text) ? intern(text, value as object) : value;
 }
 
@@ -123,9 +126,9 @@ export function fieldsJson(fields: object): string {
   let text = "";
   let members = 0;
   for (const name in fields) {
-    if (++members > MAX_JOINED_MEMBERS) return JSON.stringify(fields);
+    if (++members > MAX_JOINED_MEMBERS) return stringifyJson(fields);
     const child = (fields as Fields)[name];
-    const part = typeof child === "object" && child !== null ? fieldsJson(child) : JSON.stringify(child);
+    const part = typeof child === "object" && child !== null ? fieldsJson(child) : stringifyJson(child);
     if (part !== undefined) text += `${text && ","}${JSON.stringify(name)}:${part}`;
   }
   return `{${text}}`;

@@ -2,6 +2,7 @@
 // members reported by path. Well-formed text without duplicates is read by
 // JSON.parse; a slower scanner runs only to locate a syntax error or duplicate keys.
 import { MAX_STRICT_ERRORS } from "../limits.ts";
+import { parseJson } from "./exact.ts";
 
 /** Invalid JSON, with the message of Go's encoding/json. */
 export class JsonSyntaxError extends SyntaxError {
@@ -20,13 +21,10 @@ export interface StrictJson {
   duplicates: string[];
 }
 
-/**
- * Parses JSON text. Throws a JsonSyntaxError with Go's text.
- * @param read a replacement for JSON.parse, such as parseJsonInt64
- */
-export function parseJsonStrict(text: string, read: (text: string) => unknown = JSON.parse): StrictJson {
+/** Parses JSON text as `parseJson` does. Throws a JsonSyntaxError with Go's text. */
+export function parseJsonStrict(text: string): StrictJson {
   try {
-    return parse(text, read);
+    return parse(text);
   } catch (error) {
     // Very deep nesting overflows the stack.
     if (error instanceof RangeError) throw new JsonSyntaxError(`exceeded max depth of ${MAX_DEPTH}`, 0, { cause: error });
@@ -34,10 +32,10 @@ export function parseJsonStrict(text: string, read: (text: string) => unknown = 
   }
 }
 
-function parse(text: string, read: (text: string) => unknown): StrictJson {
+function parse(text: string): StrictJson {
   let value: unknown;
   try {
-    value = read(text);
+    value = parseJson(text);
   } catch (error) {
     new Walker(text).run();
     // Reached only if the walker has a bug and accepts text that JSON.parse rejects.

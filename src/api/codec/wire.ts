@@ -77,13 +77,15 @@ export class ReverseWriter {
 
   /** Writes an int32 or int64 as a varint. Negative values use 64-bit two's complement, which takes 10 bytes. */
   int(value: number): void {
-    if (value >= 0) {
-      this.varint(value);
-      return;
-    }
-    let rest = BigInt.asUintN(64, BigInt(value));
-    let offset = this.#reserve(10);
-    for (let i = 0; i < 9; i++, rest >>= 7n) this.#buffer[offset++] = Number(rest & 127n) | 128;
+    if (value >= 0) this.varint(value);
+    else this.int64(BigInt(value));
+  }
+
+  /** Like `int`, for any 64-bit integer. */
+  int64(value: bigint): void {
+    let rest = BigInt.asUintN(64, value);
+    let offset = this.#reserve(value < 0n ? 10 : Math.ceil(rest.toString(2).length / 7));
+    for (; rest >= 128n; rest >>= 7n) this.#buffer[offset++] = Number(rest & 127n) | 128;
     this.#buffer[offset] = Number(rest);
   }
 

@@ -4,6 +4,7 @@ import { isAlias, isMap, isPair, isScalar, isSeq, type Node, type Pair, Scalar }
 import { Buffer } from "../../platform/buffer.ts";
 import { isObject, setKey } from "../equal.ts";
 import { MAX_EXPANSION_BYTES, MAX_STRICT_ERRORS } from "../limits.ts";
+import { untypedInteger } from "./exact.ts";
 
 /** The maximum nesting depth. The parser is recursive, and overflows the stack at a few times this depth. */
 export const MAX_YAML_DEPTH = 1000;
@@ -77,7 +78,7 @@ export class YamlConverter {
       const value = node.value instanceof Uint8Array ? Buffer.from(node.value).toString() : node.value;
       const scalar = typeof value === "symbol" ? value.description : value;
       this.#size += String(scalar).length;
-      return scalar;
+      return typeof scalar === "bigint" ? untypedInteger(scalar) : scalar;
     }
     if (!node) return null;
     this.#recordDepth(depth + 1);

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
+import { parseJson } from "./exact.ts";
 import { decodeYaml, encodeYaml } from "./yaml.ts";
 
 test("scalars read as Go's YAML reads them", () => {
@@ -64,7 +65,7 @@ test("keys and values that resemble a merge key do not merge", () => {
 test("what is written is read back the same", () => {
   fc.assert(
     fc.property(fc.dictionary(fc.string(), fc.jsonValue()), (value) => {
-      const clean = JSON.parse(JSON.stringify(value));
+      const clean = parseJson(JSON.stringify(value));
       expect(decodeYaml(encodeYaml(clean)).value).toEqual(clean);
     }),
   );

@@ -3,7 +3,7 @@
 
 import { Document, Lexer, parseAllDocuments, Scalar, type Tags, visit } from "yaml";
 import { Buffer } from "../../platform/buffer.ts";
-import { hasExactJson, hasLongNumber, narrowBigInts, parseJsonInt64 } from "./exact.ts";
+import type { Serializer } from "./serializer.ts";
 import { JsonSyntaxError, parseJsonStrict } from "./strict.ts";
 import { withGoNumbers } from "./yaml-numbers.ts";
 import { MAX_YAML_DEPTH, YamlConverter, YamlValueError } from "./yaml-value.ts";
@@ -102,10 +102,10 @@ function convert(converter: YamlConverter, document: Document.Parsed): unknown {
  * A fast path for JSON, which most programs send and which parses 100 times faster. Undefined for other text, or if a
  * YAML error message is needed.
  */
-function fromJson(text: string, preserveInt64: boolean): DecodedYaml | undefined {
-  if (!/^\s*\{/.test(text) || !hasExactJson) return undefined;
+function fromJson(text: string): DecodedYaml | undefined {
+  if (!/^\s*\{/.test(text)) return undefined;
   try {
-    const decoded = parseJsonStrict(text, preserveInt64 ? parseJsonInt64 : undefined);
+    const decoded = parseJsonStrict(text);
     return decoded.duplicates.length === 0 ? decoded : undefined;
   } catch (error) {
     if (!(error instanceof JsonSyntaxError)) throw error;
@@ -116,18 +116,16 @@ function fromJson(text: string, preserveInt64: boolean): DecodedYaml | undefined
 
 /**
  * Decodes the first YAML document. Bytes must be UTF-8, or UTF-16 with a byte order mark. Throws a YamlError.
- * @param preserveInt64 keeps whole numbers that a double would round, as BigInts
  * @param maxTokens bounds the memory of the parser, which takes about 200 bytes a token
  */
-export function decodeYaml(source: string | Uint8Array, preserveInt64 = false, maxTokens = Number.POSITIVE_INFINITY): DecodedYaml {
+export function decodeYaml(source: string | Uint8Array, maxTokens = Number.POSITIVE_INFINITY): DecodedYaml {
   const given = typeof source === "string" ? source : textOf(source);
   // A lone carriage return also ends a line, but the parser does not support that.
   const text = given.includes("\r") ? given.replace(/\r\n?/g, "\n") : given;
-  const json = fromJson(text, preserveInt64);
+  const json = fromJson(text);
   if (json) return json;
   checkSize(text, maxTokens);
-  const useBigInt = preserveInt64 && hasLongNumber(text);
-  const documents = parseAllDocuments(text, { ...options, uniqueKeys: false, intAsBigInt: useBigInt });
+  const documents = parseAllDocuments(text, { ...options, uniqueKeys: false, intAsBigInt: true });
   const document = Array.isArray(documents) ? documents[0] : undefined;
   if (!document) return { value: null, duplicates: [] };
   const [error] = document.errors;
@@ -141,7 +139,7 @@ export function decodeYaml(source: string | Uint8Array, preserveInt64 = false, m
   const converter = new YamlConverter();
   const value = convert(converter, document);
   const found = converter.duplicates;
-  const decoded = { value: useBigInt ? narrowBigInts(value) : value, duplicates: found.map((d) => d.path) };
+  const decoded = { value, duplicates: found.map((d) => d.path) };
   if (found.length === 0) return decoded;
   const lines = found.map(({ name, offset }) => `  line ${lineOf(text, offset)}: key ${JSON.stringify(name)} already set in map`);
   return { ...decoded, duplicatesMessage: ["yaml: unmarshal errors:", ...lines].join("\n") };
@@ -159,3 +157,11 @@ export function encodeYaml(value: unknown): string {
   });
   return document.toString({ lineWidth: 0, indentSeq: false });
 }
+
+/** The token limit for a YAML body. A typical manifest of the maximum size, 3 MiB, has about 500,000 tokens. */
+const MAX_BODY_TOKENS = 1_000_000;
+
+export const yamlSerializer: Serializer<string> = {
+  decodeObject: (encoded, options) => decodeYaml(encoded, options?.strict ? MAX_BODY_TOKENS : undefined),
+  encodeObject: encodeYaml,
+};

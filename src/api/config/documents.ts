@@ -1,21 +1,21 @@
 // The one parser of YAML and JSON configuration. It reads YAML 1.1 with merge keys, as upstream's
 // components do, so `no` is false. Read the text with `readTextFile`, and check the result with shape.ts.
 // Import it lazily: the parser is large.
+
+import { roundIntegers } from "../codec/exact.ts";
 import { decodeYaml, YamlError } from "../codec/yaml.ts";
 import { noBreakSpaceHint } from "./no-break-space.ts";
 
 export interface ParseOptions {
   /** Accepts duplicate keys and uses the last value. By default, a duplicate key is an error. */
   readonly allowDuplicates?: boolean;
-  /** Integers that a double would round become BigInts. */
-  readonly preserveInt64?: boolean;
 }
 
 /** Matches before a line that starts a document, and after one that ends a document. YAML allows neither within a scalar. */
 const BOUNDARY = /(?<=\n)(?=---(?:\s|$))|(?<=(?:^|\n)\.\.\.(?:[ \t][^\n]*)?\n)/;
 
-function decode(text: string, { allowDuplicates, preserveInt64 }: ParseOptions): unknown {
-  const decoded = decodeYaml(text, preserveInt64);
+function decode(text: string, { allowDuplicates }: ParseOptions): unknown {
+  const decoded = decodeYaml(text);
   if (decoded.duplicatesMessage !== undefined && !allowDuplicates)
     throw new YamlError(`yaml: ${decoded.duplicatesMessage.split("\n")[1]!.trim()}`);
   return decoded.value;
@@ -29,8 +29,8 @@ function withFilePosition(error: unknown, before: string, document: string): unk
   return new YamlError(message + noBreakSpaceHint(document, offset), { cause: error });
 }
 
-/** The values of all documents that are not empty. @throws YamlError with the line */
-export function parseDocuments(source: string, options: ParseOptions = {}): unknown[] {
+/** The values of all documents that are not empty, with exact integers, for objects that are sent on. @throws YamlError with the line */
+export function parseManifestDocuments(source: string, options: ParseOptions = {}): unknown[] {
   // Strip byte order marks, which concatenated files have in the middle, and %YAML directives, which would change how `no` is parsed.
   const text = source.replace(/\r\n?/g, "\n").replace(/^(\ufeff|%YAML .*)/gm, "");
   const parts = text.split(BOUNDARY);
@@ -44,6 +44,9 @@ export function parseDocuments(source: string, options: ParseOptions = {}): unkn
     return value === null || value === undefined ? [] : [value];
   });
 }
+
+/** The documents of a configuration, whose integers are all numbers. @throws YamlError with the line */
+export const parseDocuments = (source: string, options?: ParseOptions): unknown[] => roundIntegers(parseManifestDocuments(source, options));
 
 /** The value of the only document; undefined if there is none. @throws YamlError with the line */
 export function parseDocument(source: string, options?: ParseOptions): unknown {

@@ -1,5 +1,6 @@
 // Encodes the parts of an OpenAPI document, and joins them without copying.
 
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import type { Path } from "./operations.ts";
 import { type Dialect, type Json, PATCH_NAME } from "./schemas.ts";
@@ -20,7 +21,7 @@ const patchSchema: Json = { type: "object", description: "A patch of the request
 const itemsOf = (paths: readonly Path[], item: (path: Path) => Json): Json => Object.fromEntries(paths.map((p) => [p.path, item(p)]));
 
 /** Serializes an object's members for concatenation, without braces and with a leading comma: `,"a":1,"b":2`. */
-const members = (object: Json): Uint8Array => Buffer.from(Object.keys(object).length > 0 ? `,${JSON.stringify(object).slice(1, -1)}` : "");
+const members = (object: Json): Uint8Array => Buffer.from(Object.keys(object).length > 0 ? `,${stringifyJson(object).slice(1, -1)}` : "");
 
 function withoutFirstComma(parts: readonly Uint8Array[]): Uint8Array[] {
   const [first, ...rest] = parts.filter((part) => part.length > 0);

@@ -2,6 +2,7 @@
 // and one for each schema. Parts are cached separately, so a changed CRD rebuilds only its own parts. The build yields to other requests
 // between parts.
 
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { hexDigest } from "../../platform/hash.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
@@ -103,7 +104,7 @@ export class OpenApi {
 
   #kindHashes(kinds: readonly Kind[]): Promise<string[]> {
     return cachedMap(kinds, kindHashes, (kind) =>
-      sha(JSON.stringify({ ...kind, definition: kind.definition?.spec ?? kind.schema.customShape?.openApiSchema(3) })),
+      sha(stringifyJson({ ...kind, definition: kind.definition?.spec ?? kind.schema.customShape?.openApiSchema(3) })),
     );
   }
 

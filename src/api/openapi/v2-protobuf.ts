@@ -1,5 +1,7 @@
 // An OpenAPI v2 document in the protobuf form of proto/openapi/v2.proto, which
 // client-go requires.
+
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import { ReverseWriter, Wire } from "../codec/wire.ts";
 import type { Json } from "./schemas.ts";
 
@@ -8,7 +10,7 @@ type Write = (w: ReverseWriter, value: unknown) => void;
 type Fields = Record<string, [number: number, write: Write]>;
 
 const text: Write = (w, v) => w.string(v as string);
-const any: Write = (w, v) => message(w, () => w.stringField(2, JSON.stringify(v)));
+const any: Write = (w, v) => message(w, () => w.stringField(2, stringifyJson(v)));
 
 /** Writes a length-prefixed message, whose content `write` writes. */
 function message(w: ReverseWriter, write: () => void): void {

@@ -1,5 +1,7 @@
 // Strategic merge patch: a merge patch that knows from the schema how lists
 // merge (k8s.io/apimachinery/pkg/util/strategicpatch).
+
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import { isObject, setKey } from "../equal.ts";
 import type { MessageSchema } from "../schema.ts";
 import { goText, PatchError } from "./errors.ts";
@@ -14,7 +16,7 @@ const SET_ELEMENT_ORDER = "$setElementOrder/";
 
 const internalPatchError = (message: string) => new PatchError("internal", message);
 const malformed = (message: string) => new PatchError("malformed", message);
-const show = (value: unknown) => JSON.stringify(value);
+const show = (value: unknown) => stringifyJson(value);
 
 /** How one field merges. */
 interface Rule {

@@ -1,4 +1,6 @@
 // Validates device requests (pkg/apis/resource/validation). CEL expressions are not compiled here.
+
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import type * as resource from "../gen/resource/v1.ts";
 import { dns1123Label, dns1123Subdomain, labelValue, qualifiedName } from "../names.ts";
 import { validateCapacityAmounts, validateDriverName, validateQualifiedName } from "./device-slice.ts";
@@ -45,7 +47,7 @@ export function validateConfiguration({ opaque }: resource.DeviceConfiguration, 
 /** Validates a driver's opaque data, which must be a small JSON object. */
 export function validateRawObject(value: unknown, field: string, errors: Errors): void {
   if (value === undefined || value === null) errors.required(field);
-  else if (JSON.stringify(value).length > MAX_PARAMETERS_LENGTH) errors.tooLong(field, MAX_PARAMETERS_LENGTH);
+  else if (stringifyJson(value).length > MAX_PARAMETERS_LENGTH) errors.tooLong(field, MAX_PARAMETERS_LENGTH);
   else if (typeof value !== "object" || Array.isArray(value)) errors.invalid(field, "<value omitted>", "must be a valid JSON object");
 }
 

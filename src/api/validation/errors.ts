@@ -1,10 +1,12 @@
 // Collects validation errors, with the messages of k8s.io/apimachinery/pkg/util/validation/field.
+
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import { defaultGates, type FeatureGates } from "../features/gates.ts";
 import { type FieldError, invalid, StatusError } from "../status.ts";
 
 /** How Go's field.Error prints the value: strings quoted, objects as JSON. */
 function formatValue(value: unknown): string {
-  return value === undefined ? "null" : JSON.stringify(value);
+  return value === undefined ? "null" : stringifyJson(value);
 }
 
 /** A value as upstream prints its internal types: with all fields, under their Go names. */

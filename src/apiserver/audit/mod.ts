@@ -1,5 +1,6 @@
 // Audit logging: applies the policy, and sends events to the log and webhook backends.
 import { internalError } from "../../api/status.ts";
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import { logger } from "../../platform/log.ts";
 import { labelText, MetricSet } from "../../platform/metrics.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
@@ -125,6 +126,6 @@ export class Audit {
 function truncated({ json, fields }: Event, maxSize = Number.POSITIVE_INFINITY): string | undefined {
   if (json.length <= maxSize) return json;
   const annotations = { ...(fields.annotations as object | undefined), "audit.k8s.io/truncated": "true" };
-  const short = `${JSON.stringify({ ...fields, annotations })}\n`;
+  const short = `${stringifyJson({ ...fields, annotations })}\n`;
   return short.length <= maxSize ? short : undefined;
 }

@@ -3,6 +3,7 @@ import { parseJsonStrict } from "../../api/codec/strict.ts";
 import { apiVersion, type GroupVersionKind, type KubeObject } from "../../api/object.ts";
 import { microTimestamp } from "../../api/rules/time.ts";
 import type { Status } from "../../api/status.ts";
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import { type AuditContext, type AuditLevel, auditLevels } from "../model/audit.ts";
 import type { Attributes, UserInfo } from "../model/request.ts";
 import type { AuditConfig, Stage } from "./policy.ts";
@@ -41,7 +42,7 @@ type Part = { metadata?: { managedFields?: unknown } } | undefined;
 function withoutManagedFields(json: string): string {
   const value = parseJsonStrict(json).value as { items?: Part[]; rows?: { object?: Part }[] } & NonNullable<Part>;
   for (const part of [value, ...(value.items ?? []), ...(value.rows ?? []).map((r) => r.object)]) delete part?.metadata?.managedFields;
-  return JSON.stringify(value);
+  return stringifyJson(value);
 }
 
 export class AuditRecord implements AuditContext {
@@ -99,12 +100,11 @@ export class AuditRecord implements AuditContext {
     const { namespace, name, uid, resourceVersion } = object.metadata ?? {};
     this.#object = { namespace, name, uid, resourceVersion };
     // Serialize the object now, because admission mutates it later.
-    if (this.hasLevel("Request"))
-      this.#request = this.#bodyOf(JSON.stringify({ ...object, kind: info.kind, apiVersion: apiVersion(info) }));
+    if (this.hasLevel("Request")) this.#request = this.#bodyOf(stringifyJson({ ...object, kind: info.kind, apiVersion: apiVersion(info) }));
   }
 
   logRequestBody(body: unknown): void {
-    if (this.hasLevel("Request")) this.#request = JSON.stringify(body);
+    if (this.hasLevel("Request")) this.#request = stringifyJson(body);
   }
 
   logResponseStatus({ status, message, reason, details, code }: Status): void {
@@ -155,7 +155,7 @@ export class AuditRecord implements AuditContext {
       ...(this.#request === undefined ? [] : [`"requestObject":${this.#request}`]),
       ...(this.#response === undefined ? [] : [`"responseObject":${this.#response}`]),
     ];
-    const json = `${[JSON.stringify(fieldsBeforeBodies).slice(0, -1), ...bodies, JSON.stringify(fieldsAfterBodies).slice(1)].join(",")}\n`;
+    const json = `${[stringifyJson(fieldsBeforeBodies).slice(0, -1), ...bodies, stringifyJson(fieldsAfterBodies).slice(1)].join(",")}\n`;
     return { fields: { ...fieldsBeforeBodies, ...fieldsAfterBodies }, json };
   }
 

@@ -9,12 +9,13 @@ import type { Filter } from "./context.ts";
  */
 export const withAuthorization =
   (api: Pick<Api, "authorizeAttributes">): Filter =>
-  async (c, next) => {
+  (c, next) => {
     const { incoming } = c.env;
     const requestInfo = c.get("requestInfo");
     // Its client has got 504 while the request waited in an earlier filter.
     if (c.get("isTimedOut")) throw timeout("request timed out before it was served");
     c.set("isAdmitted", true);
-    if (!requestInfo.target) await api.authorizeAttributes(attributesOf(requestInfo, incoming.method, c.get("user")), incoming.audit);
-    await next();
+    if (requestInfo.target) return next();
+    const attributes = attributesOf(requestInfo, incoming.method, c.get("user"));
+    return Promise.resolve(api.authorizeAttributes(attributes, incoming.audit)).then(next);
   };

@@ -3,7 +3,10 @@ import { forbidden } from "../../api/status.ts";
 import { chainOf, requestOf } from "../testing/filters.ts";
 import type { Filter } from "./context.ts";
 
-test.each([new Error("broken"), "broken"])("throwing %p gives a Status with code 500", async (thrown) => {
+test.each([
+  ["an Error", new Error("broken")],
+  ["a string", "broken"],
+])("throwing %s gives a Status with code 500", async (_, thrown) => {
   const reply = await chainOf([], () => Promise.reject(thrown))(requestOf("GET /api"));
   expect(JSON.parse(String(reply.payload))).toMatchObject({ code: 500, message: expect.stringContaining("broken") });
 });

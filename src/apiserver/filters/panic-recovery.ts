@@ -1,5 +1,6 @@
 // Turns what filters and handlers throw into Status responses.
 import { internalError, StatusError } from "../../api/status.ts";
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import { logger } from "../../platform/log.ts";
 import { ErrorReply } from "../http/failure.ts";
 import type { Incoming } from "../http/incoming.ts";
@@ -19,7 +20,7 @@ export function errorResponse(error: unknown, incoming: Incoming, warnings?: War
     status = internalError(error instanceof Error ? error.message : String(error));
   }
   incoming.audit?.logResponseStatus(status.status);
-  incoming.audit?.logResponseObject(JSON.stringify(status.status));
+  incoming.audit?.logResponseObject(stringifyJson(status.status));
   const retry = status.status.details?.retryAfterSeconds;
   return new ErrorReply(
     status.code,

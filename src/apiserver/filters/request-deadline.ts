@@ -17,6 +17,7 @@ export function requestedTimeout(query: URLSearchParams): number | undefined {
 
 /** Reads the deadline, which the timeout filter enforces. */
 export const withRequestDeadline: Filter = (c, next) => {
-  if (!c.env.incoming.longRunning) c.set("requestedTimeout", requestedTimeout(c.get("requestInfo").query));
+  const requested = c.env.incoming.longRunning ? undefined : requestedTimeout(c.get("requestInfo").query);
+  if (requested !== undefined) c.set("requestedTimeout", requested);
   return next();
 };

@@ -1,6 +1,7 @@
 // kubun.cluster.v1.Objects: get, list, watch, apply and delete for objects of any kind.
 import { builtinSchema, decodeMessage } from "../../api/codec/protobuf-decode.ts";
 import type { KubeObject } from "../../api/object.ts";
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import {
   type ApplyRequest,
@@ -29,7 +30,7 @@ function manifestOf(given: GivenObject): { text: string; object: KubeObject } {
   const schema = builtinSchema({ apiVersion, kind });
   if (!schema) throw invalidArgument(`${apiVersion} ${kind} has no protobuf message: send JSON`);
   const object = { apiVersion, kind, ...decodeMessage(schema, content.value) } as unknown as KubeObject;
-  return { text: JSON.stringify(object), object };
+  return { text: stringifyJson(object), object };
 }
 
 /** Adds a missing apiVersion and kind without re-encoding, which would round large integers. */

@@ -1,5 +1,6 @@
 // Parses request bodies according to their Content-Type.
 import { bodyFormat, type Format, mediaTypes, patchFormat } from "../../api/codec/media.ts";
+import { withTypedNumbers } from "../../api/codec/typed-numbers.ts";
 import type { FeatureGates } from "../../api/features/gates.ts";
 import { MAX_BODY_BYTES } from "../../api/limits.ts";
 import { badRequest, entityTooLarge, isReason, timeout, unsupportedMediaType } from "../../api/status.ts";
@@ -50,16 +51,13 @@ function patchError(type: PatchType, format: Format, gates: FeatureGates, cause:
   return `error decoding ${type === "apply" ? "YAML" : "patch"}: ${cause}`;
 }
 
-/**
- * Reads and parses the body of a create, update or delete. Returns undefined if it is empty. Throws 415 for an unknown Content-Type.
- * @param preserveBigInts preserves integers beyond 2^53, which only custom resources accept
- */
-export async function readBody({ incoming, user }: Sender, kind: string, preserveBigInts = false): Promise<Body | undefined> {
+/** Reads and parses the body of a create, update or delete. Returns undefined if it is empty. Throws 415 for an unknown Content-Type. */
+export async function readBody({ incoming, user }: Sender, kind: string): Promise<Body | undefined> {
   const format = bodyFormat(incoming.header("content-type"));
   if (!format) throw unsupportedMediaType(Object.values(mediaTypes));
   const bytes = await bytesOf(incoming);
   if (bytes.length === 0) return undefined;
-  return parseBody(bytes, format, preserveBigInts, user.name).catch(rethrowWithMessage((cause) => objectError(format, kind, cause)));
+  return parseBody(bytes, format, user.name).catch(rethrowWithMessage((cause) => objectError(format, kind, cause)));
 }
 
 /** The type of a patch, and a function that reads its body. Throws 415 with the supported media types. */
@@ -67,11 +65,17 @@ export function patchOf(
   { incoming, user }: Sender,
   types: readonly string[],
   gates: FeatureGates,
-  preserveBigInts = false,
 ): { type: PatchType; read(): Promise<Body> } {
   const found = patchFormat(incoming.header("content-type"));
   if (!found) throw unsupportedMediaType([...types]);
   const { patch: type, format } = found;
   const failed = rethrowWithMessage((cause) => patchError(type, format, gates, cause));
-  return { type, read: async () => parseBody(await bytesOf(incoming), format, preserveBigInts, user.name).catch(failed) };
+  async function read(): Promise<Body> {
+    const bytes = await bytesOf(incoming);
+    const body = await parseBody(bytes, format, user.name).catch(failed);
+    // An apply is compared with the live object before it is decoded, so equal integers must have the same type.
+    if (type === "apply") withTypedNumbers(body.value);
+    return body;
+  }
+  return { type, read };
 }

@@ -169,11 +169,11 @@ export class DiscoveryDocuments {
     name: string,
     type: string,
     request: DocumentRequest,
-    { format, as }: NegotiatedMedia,
+    { format, as, pretty: acceptsPretty }: NegotiatedMedia,
     make: () => object | undefined,
   ): Promise<Reply> {
     const { incoming, query } = request;
-    const pretty = wantsPretty(incoming, query);
+    const pretty = acceptsPretty || wantsPretty(incoming, query);
     const encoder = await encoderOf(format, pretty);
     const key = `${name} ${pretty}`;
     let found = this.#cache.get(key);

@@ -4,6 +4,7 @@ import { goEscaped, goJson } from "../../api/codec/go-json.ts";
 import { responseJson, withGoKeyOrder } from "../../api/codec/key-order.ts";
 import type { Format, NegotiatedMedia } from "../../api/codec/media.ts";
 import { decodeParameters } from "../../api/codec/query.ts";
+import { jsonSerializer } from "../../api/codec/serializer.ts";
 import { kinds } from "../../api/kinds/mod.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { isDeeperThan, MAX_INDENTED_DEPTH } from "../../api/limits.ts";
@@ -12,6 +13,7 @@ import { type Printer, printerForVersion } from "../../api/printers/column.ts";
 import { messageSchema } from "../../api/schema.ts";
 import { notAcceptableWithMessage } from "../../api/status.ts";
 import type { KubernetesVersion } from "../../api/version.ts";
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
 import { isLarge } from "../offload/weight.ts";
@@ -48,7 +50,7 @@ function asListItem(info: Kind, entry: Entry): object {
 }
 
 export const jsonEncoder: Encoder = {
-  object: (o) => utf8(goEscaped(JSON.stringify(o))),
+  object: (o) => utf8(jsonSerializer.encodeObject(o)),
   item: (info, o) => utf8(responseJson(info.schema, o)),
   wrapItem: (_info, item) => item,
   list(info, metadata, items) {
@@ -74,15 +76,15 @@ export async function encoderOf(format: Format, pretty = false): Promise<Encoder
   if (format === "json")
     return {
       ...jsonEncoder,
-      object: (o) => utf8(goEscaped(JSON.stringify(o, null, isDeeperThan(o, MAX_INDENTED_DEPTH) ? 0 : 2))),
+      object: (o) => utf8(goEscaped(stringifyJson(o, isDeeperThan(o, MAX_INDENTED_DEPTH) ? 0 : 2))),
       list: undefined,
     };
   if (format === "protobuf") return (await import("./encode-protobuf.ts")).protobufEncoder;
   if (format === "cbor") return (await import("./encode-cbor.ts")).cborEncoder;
-  const { encodeYaml } = await import("../../api/codec/yaml.ts");
+  const { yamlSerializer } = await import("../../api/codec/yaml.ts");
   // Watch events are encoded synchronously, so they cannot use the YAML worker thread. Large or deeply nested objects are
   // written as JSON instead, which is valid YAML and a hundred times faster to encode.
-  const object = (o: object) => utf8(isLarge(o) || isDeeperThan(o, MAX_INDENTED_DEPTH) ? JSON.stringify(o) : encodeYaml(o));
+  const object = (o: object) => utf8((isLarge(o) || isDeeperThan(o, MAX_INDENTED_DEPTH) ? jsonSerializer : yamlSerializer).encodeObject(o));
   return {
     object,
     item: (_info, o) => object(o),

@@ -4,6 +4,7 @@ import { mediaTypes, negotiate } from "../../api/codec/media.ts";
 import { resourceKinds } from "../../api/kinds/mod.ts";
 import { allFormats } from "../../api/kinds/model/kind.ts";
 import type { Status } from "../../api/status.ts";
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import { unknownPath } from "../verbs/api.ts";
 import { encoderOf, wantsPretty } from "./encode.ts";
 import type { Incoming } from "./incoming.ts";
@@ -21,7 +22,7 @@ export class ErrorReply extends Reply {
   readonly apiStatus: Status;
 
   constructor(code: number, fields: Reply["headerFields"], status: Status) {
-    super(code, fields, `${goEscaped(JSON.stringify(status))}\n`);
+    super(code, fields, `${goEscaped(stringifyJson(status))}\n`);
     this.apiStatus = status;
   }
 
@@ -32,8 +33,6 @@ export class ErrorReply extends Reply {
     const { format = "json", pretty = true } = negotiate(incoming.header("accept"), { formats: allFormats }) ?? {};
     if (format !== "json" && code !== 406)
       return new Reply(code, { ...headerFields, "content-type": mediaTypes[format] }, (await encoderOf(format)).object(this.apiStatus));
-    return pretty || wantsPretty(incoming, query)
-      ? new Reply(code, headerFields, goEscaped(JSON.stringify(this.apiStatus, null, 2)))
-      : this;
+    return pretty || wantsPretty(incoming, query) ? new Reply(code, headerFields, goEscaped(stringifyJson(this.apiStatus, 2))) : this;
   }
 }

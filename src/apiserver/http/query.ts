@@ -7,6 +7,7 @@ import { messageSchema } from "../../api/schema.ts";
 import { badRequest, invalid } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import type { ListOptions, PatchType, WatchOptions } from "../../client/transport.ts";
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import type { RequestContext } from "../model/request.ts";
 import type { Body } from "../registry/body.ts";
@@ -158,7 +159,7 @@ function decodeDeleteOptions({ value, duplicates }: Body): DeleteOptions {
   // DeleteOptions exists in every group and version, so only the kind is checked.
   if (kind !== undefined && kind !== "" && kind !== "DeleteOptions")
     throw badRequest(
-      `no kind ${JSON.stringify(kind)} is registered for version ${JSON.stringify(apiVersion ?? "")}: the body of a DELETE must be a DeleteOptions`,
+      `no kind ${stringifyJson(kind)} is registered for version ${stringifyJson(apiVersion ?? "")}: the body of a DELETE must be a DeleteOptions`,
     );
   try {
     return decodeJson(deleteOptionsSchema, value, { duplicates }).object as DeleteOptions;

@@ -109,6 +109,8 @@ export type VerbHandler = (api: Api, request: ResourceRequest, parsed: Parsed) =
 export async function handleResource(api: Api, request: ResourceRequest, handler: VerbHandler): Promise<Reply> {
   const { incoming, target, query, verb, warnings } = request;
   const { audit } = incoming;
+  // Another API server may already have reported the CRD as established.
+  if (!api.kind(target)) await api.whenServed(target);
   const kind = api.kind(target);
   if (kind?.deprecated) {
     warnings.add(kind.deprecated);
@@ -198,16 +200,14 @@ async function parse(api: Api, request: ResourceRequest, kind: Kind | undefined,
   if (!verb || (target.name === undefined && (verb === "update" || verb === "patch"))) throw methodNotAllowed();
   const isList = verb === "list" || verb === "deletecollection";
   const selection: ListOptions = verb === "watch" ? watchOptions(query) : isList ? listOptions(query) : {};
-  const patch = verb === "patch" ? patchOf(request, patchTypesOf(kind!), api.registry.gates, isCustom(kind)) : undefined;
+  const patch = verb === "patch" ? patchOf(request, patchTypesOf(kind!), api.registry.gates) : undefined;
   const form = await negotiateFormat(api, request, kind, verb === "watch");
   const options = optionKinds[verb] && writeOptions(optionKinds[verb], query, incoming.header("user-agent") ?? "", patch?.type);
   return { kind, form, selection, patch, context: options ? { ...context, ...options } : context };
 }
 
-const isCustom = (kind: Kind | undefined) => kind?.schema.customShape !== undefined;
-
 async function requireBody(request: ResourceRequest, kind: Kind | undefined) {
-  const body = await readBody(request, kind?.kind ?? "", isCustom(kind));
+  const body = await readBody(request, kind?.kind ?? "");
   if (!body) throw badRequest("the body of the request is empty");
   if (kind?.definition && request.target.subresource !== "scale") requireCustomType(kind, body.value);
   return body;

@@ -10,6 +10,7 @@ import { apiVersion, parseApiVersion } from "../../api/object.ts";
 import { schemaForVersion } from "../../api/schema.ts";
 import { badRequest, invalid, MAX_CAUSE_LENGTH, StatusError } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import type { MutableObject } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 
@@ -69,7 +70,7 @@ const wrongVersion = (info: Kind, given: string): StatusError =>
 export function requireCustomType(info: Kind, body: unknown): void {
   if (!isObject(body)) return;
   if (!body.kind) {
-    const text = truncated(JSON.stringify(body), MAX_CAUSE_LENGTH);
+    const text = truncated(stringifyJson(body), MAX_CAUSE_LENGTH);
     throw badRequest(`the object provided is unrecognized (must be of type ${info.kind}): Object 'Kind' is missing in '${text}'`);
   }
   if (!body.apiVersion) throw wrongVersion(info, "");

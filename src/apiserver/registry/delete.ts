@@ -1,7 +1,7 @@
 // The generic DELETE: grace periods, finalizers and propagation (k8s.io/apiserver/pkg/registry/rest/delete.go and
 // .../generic/registry/store.go).
 
-import { MAX_INT64_DOUBLE } from "../../api/codec/json.ts";
+import { MAX_INT64_DOUBLE } from "../../api/codec/exact.ts";
 import { addSeconds, timestamp } from "../../api/rules/time.ts";
 import { invalid, notFound } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";

@@ -10,6 +10,7 @@ import { applyStrategicMergePatch } from "../../api/patch/strategic.ts";
 import type { MessageSchema } from "../../api/schema.ts";
 import { badRequest, entityTooLarge, invalid, StatusError, unknownError } from "../../api/status.ts";
 import type { PatchType } from "../../client/transport.ts";
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import type { ApiObject, MutableObject } from "../model/object.ts";
 import type { RequestScope } from "./body.ts";
 import { type Body, BodyDecodeError, decodeBody, validateCustomType } from "./body.ts";
@@ -64,7 +65,7 @@ function decodePatched(scope: RequestScope, type: PatchType, next: Body, patch: 
     return decodeBody(scope, next);
   } catch (error) {
     if (!(error instanceof BodyDecodeError)) throw error;
-    const value = type === "strategic" ? goText(patch.value) : JSON.stringify(next.value);
+    const value = type === "strategic" ? goText(patch.value) : stringifyJson(next.value);
     const message = `Invalid value: ${JSON.stringify(value)}: ${error.detail}`;
     throw invalid({ kind: "" }, "", [{ reason: "FieldValueInvalid", field: "patch", message }]);
   }

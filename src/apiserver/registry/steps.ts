@@ -14,6 +14,7 @@ import { badRequest, conflict, type FieldError, invalid, type StatusError } from
 import { restoreNulledCollections, withEmptyFields } from "../../api/validation/empty-fields.ts";
 import { IMMUTABLE } from "../../api/validation/errors.ts";
 import { existsIn } from "../../api/version.ts";
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { randomUUID } from "../../platform/uuid.ts";
 import type { MutableObject, Stored } from "../model/object.ts";
@@ -84,7 +85,7 @@ export function checkNamespace(resource: Resource, object: MutableObject, namesp
 const immutable = (field: string, value: unknown): FieldError => ({
   reason: "FieldValueInvalid",
   field,
-  message: `Invalid value: ${JSON.stringify(value)}: ${IMMUTABLE}`,
+  message: `Invalid value: ${stringifyJson(value)}: ${IMMUTABLE}`,
 });
 
 export const nameMismatch = (body: string, path: string) =>

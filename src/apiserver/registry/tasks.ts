@@ -1,11 +1,13 @@
 // The steps of a write whose cost grows with the object. Each is a pure function
 // of JSON values, so it runs the same on the main thread and in the worker.
 
+import { hasLongInteger } from "../../api/codec/exact.ts";
 import type { Features } from "../../api/features/gates.ts";
 import { kindOf } from "../../api/kinds/mod.ts";
 import type { GroupVersionKind, KubeObject } from "../../api/object.ts";
 import { type Status, StatusError } from "../../api/status.ts";
 import type { PatchType } from "../../client/transport.ts";
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
 import type { MutableObject } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
@@ -61,8 +63,7 @@ export interface TaskMessage {
   readonly definition: string | undefined;
   readonly features: Features;
   readonly context: Pick<RequestContext, "user" | "fieldManager" | "fieldValidation" | "force">;
-  /** The input as JSON, which is many times faster to write than a structured clone. */
-  readonly input: string;
+  readonly input: { readonly json: string } | { readonly value: unknown };
 }
 
 /** A task's outcome. Warnings are returned with errors too. */
@@ -80,15 +81,21 @@ export function runTask<Name extends keyof Tasks>(
   return (tasks[name] as (scope: RequestScope, input: unknown) => ReturnType<Tasks[Name]>)(scope, input);
 }
 
+/** JSON is many times faster to write than a structured clone, but does not tell a BigInt from a large number. */
+function inputOf(value: unknown): TaskMessage["input"] {
+  const json = stringifyJson(value);
+  return hasLongInteger(json) ? { value } : { json };
+}
+
 async function inWorker(task: keyof Tasks, { info, context, gates }: RequestScope, input: unknown): Promise<unknown> {
   const { user, fieldManager, fieldValidation, force } = context;
   const message = (): TaskMessage => ({
     task,
     kind: { group: info.group, version: info.version, kind: info.kind },
-    definition: info.definition && JSON.stringify(info.definition),
+    definition: info.definition && stringifyJson(info.definition),
     features: gates.features,
     context: { user, fieldManager, fieldValidation, force },
-    input: JSON.stringify(input),
+    input: inputOf(input),
   });
   // Serializing the input and deserializing the result are expensive, so yield to the event loop before and after.
   await nextTurn();

@@ -24,13 +24,10 @@ const overWebSocket: Filter = async (c, next) => {
 export function resourceRoutes(api: Api, connect: ConnectHandler): Hono<ApiEnv> {
   const serve =
     (handler: handlers.VerbHandler): Handler<ApiEnv> =>
-    async (c) => {
-      const { query, verb = "" } = c.get("requestInfo");
-      const target = c.get("requestInfo").target!;
-      // Another API server may already have reported the CRD as established.
-      if (!api.kind(target)) await api.whenServed(target);
-      const request = { incoming: c.env.incoming, user: c.get("user"), target, query, verb, warnings: c.get("warnings") };
-      return await handlers.handleResource(api, request, handler);
+    (c) => {
+      const { target, query, verb = "" } = c.get("requestInfo");
+      const request = { incoming: c.env.incoming, user: c.get("user"), target: target!, query, verb, warnings: c.get("warnings") };
+      return handlers.handleResource(api, request, handler);
     };
 
   const connectResource: Handler<ApiEnv> = (c) => {

@@ -1,12 +1,12 @@
 // Encodes and decodes stored objects: in upstream's protobuf form, or as compact
 // JSON, without resourceVersion. As upstream, both formats can be read, regardless of --storage-media-type.
 
-import { parseJsonInt64 } from "../../api/codec/exact.ts";
+import { hasLongInteger, parseJson } from "../../api/codec/exact.ts";
 import { objectJson } from "../../api/codec/object-json.ts";
 import { internFieldSet } from "../../api/codec/raw-json.ts";
+import { withStoredNumbers } from "../../api/codec/typed-numbers.ts";
 import { deepFreezeSharing } from "../../api/equal.ts";
-import { kindRowKey, kindRows } from "../../api/kind-rows.ts";
-import { type KubeObject, parseApiVersion } from "../../api/object.ts";
+import type { KubeObject } from "../../api/object.ts";
 import type { KeyValue } from "../../client/etcd.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { repairTimes } from "./repair-times.ts";
@@ -27,8 +27,6 @@ export interface ProtobufSerializer {
 export type StorageMediaType = "application/json" | "application/vnd.kubernetes.protobuf";
 
 const text = new TextDecoder();
-
-const isBuiltin = ({ apiVersion = "", kind = "" }: KubeObject) => kindRows.has(kindRowKey({ ...parseApiVersion(apiVersion), kind }));
 
 /** Returns the reason why a value could not be decrypted, or undefined if the value is usable plaintext. */
 export function decryptionErrorOf({ value, decryptionError }: Pick<KeyValue, "value" | "decryptionError">): string | undefined {
@@ -79,8 +77,8 @@ export class Codec {
   #parse(value: Uint8Array): KubeObject {
     if (protobufMagic.every((b, i) => value[i] === b)) return this.#protobuf.decode(value);
     const stored = text.decode(value);
-    const plain = JSON.parse(stored) as KubeObject;
-    const object = repairTimes(isBuiltin(plain) ? plain : (parseJsonInt64(stored) as KubeObject), stored);
+    const parsed = parseJson(stored) as KubeObject;
+    const object = repairTimes(hasLongInteger(stored) ? withStoredNumbers(parsed) : parsed, stored);
     // Field sets take most of an object's memory, and are identical in many objects.
     for (const entry of object.metadata?.managedFields ?? []) if (entry.fieldsV1) entry.fieldsV1 = internFieldSet(entry.fieldsV1);
     return object;

@@ -1,4 +1,6 @@
 // Requests with any body and media type, and a CRD to send them to.
+
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import type { TestApiServer } from "../../testing/api-server.ts";
 import { until } from "../../testing/until.ts";
 
@@ -38,7 +40,7 @@ export async function send(
   const response = await fetch(s.server + path, {
     method,
     headers: { "content-type": type, ...headers },
-    body: (typeof body === "object" && !(body instanceof Uint8Array) ? JSON.stringify(body) : body) as BodyInit,
+    body: (typeof body === "object" && !(body instanceof Uint8Array) ? stringifyJson(body) : body) as BodyInit,
     tls: { ca: s.ca, ...(!anonymous && { cert: s.admin.cert, key: s.admin.key }) },
   });
   return { code: response.status, text: await response.text(), warnings: response.headers.get("warning") ?? "" };

@@ -12,6 +12,7 @@ import type {
   WatchOptions,
   WriteOptions,
 } from "../../client/transport.ts";
+import { MAX_TIMER_DELAY } from "../../platform/time/clock.ts";
 import type { RequestContext, UserInfo } from "../model/request.ts";
 import type { WatchItem } from "../registry/watch.ts";
 import type { Api } from "./api.ts";
@@ -105,7 +106,7 @@ export class DirectTransport implements ApiTransport {
     const watcher = await this.#api.watch(this.#context(), target, options);
     const stop = () => watcher.close();
     signal.addEventListener("abort", stop, { once: true });
-    const timer = options.timeoutSeconds ? setTimeout(stop, options.timeoutSeconds * 1000) : undefined;
+    const timer = options.timeoutSeconds ? setTimeout(stop, Math.min(options.timeoutSeconds * 1000, MAX_TIMER_DELAY)) : undefined;
     const { info } = this.#api.resource(target);
     try {
       if (signal.aborted) return;

@@ -1,9 +1,10 @@
 // Calls conversion and admission webhooks, by URL or through a Service.
 
-import { parseJsonInt64 } from "../../api/codec/exact.ts";
+import { parseJson } from "../../api/codec/exact.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
 import { serviceKeyOf } from "../../api/rules/endpoint-slices.ts";
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import { tlsTrustOptions } from "../../platform/tls-trust.ts";
@@ -55,7 +56,7 @@ export async function callWebhook(
     response = await directFetch(target, {
       method: "POST",
       headers: { "content-type": "application/json", accept: "application/json", ...(endpoint ? { host: endpoint.serverName } : {}) },
-      body: JSON.stringify(body),
+      body: stringifyJson(body),
       redirect: "manual",
       signal: AbortSignal.timeout(seconds * 1000),
       tls,
@@ -66,7 +67,7 @@ export async function callWebhook(
   }
   const text = await response.text();
   if (!response.ok) throw new Error(httpErrorMessage(response.status, text.trim() || "unknown"));
-  return parseJsonInt64(text);
+  return parseJson(text);
 }
 
 /** client-go's generic messages for status codes. */

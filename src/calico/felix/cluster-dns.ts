@@ -3,6 +3,7 @@
 import { SERVICE_NAME_LABEL } from "../../api/rules/well-known.ts";
 import type { InformerFactory } from "../../client/informer.ts";
 import { endpointSlices, type keyOf, namespaces, services } from "../../client/resources.ts";
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import { type HostBackend, hostBackendsOf } from "./convert/host-backends.ts";
 import { namespaceLabels } from "./convert/kubernetes.ts";
 
@@ -20,7 +21,7 @@ export async function watchClusterDns(informers: InformerFactory, changed: (back
     const found = service.lister.get(`${NAMESPACE}/${NAME}`);
     const labels = namespace.lister.get(NAMESPACE)?.metadata.labels;
     const backends = found ? hostBackendsOf(found, slices.lister.list(), [namespaceLabels(NAMESPACE, labels)]) : [];
-    const text = JSON.stringify(backends);
+    const text = stringifyJson(backends);
     if (text === before) return;
     before = text;
     changed(backends);

@@ -11,6 +11,7 @@ import {
   parseNetwork,
 } from "../../api/rules/ip.ts";
 import { protobufSerializer } from "../../apiserver/stored-form.ts";
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import type { StoredObject } from "./state.ts";
 
@@ -65,7 +66,7 @@ export function jsonOf(name: string, value: Uint8Array): string {
   const start = bytes.toString("latin1", 0, 8);
   if (start === "k8s:enc:") throw new RenumberError(`${name} is encrypted`);
   // The result can be stored as JSON: the API server decodes it regardless of --storage-media-type.
-  return start.startsWith("k8s\0") ? JSON.stringify(protobufSerializer.decode(value)) : bytes.toString();
+  return start.startsWith("k8s\0") ? stringifyJson(protobufSerializer.decode(value)) : bytes.toString();
 }
 
 /**

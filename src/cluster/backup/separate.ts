@@ -1,8 +1,11 @@
 // Edits the objects of a restored or cloned cluster so that it cannot harm its original, which may still run.
+
+import { parseJson } from "../../api/codec/exact.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { LOCAL_PROVISIONER } from "../../api/rules/local-volumes.ts";
 import { MACHINE_ADDRESS_ANNOTATION, MACHINE_LABEL } from "../../api/rules/node-join.ts";
 import { volumeAnnotations } from "../../api/rules/volumes.ts";
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { jsonOf } from "./renumber.ts";
 import { relativeKeyOf, type StoredObject } from "./state.ts";
@@ -16,8 +19,8 @@ interface SnapshotContent {
 /** Applies `change` to the decoded object. If `change` returns undefined, the object is left as it is. */
 export function editStoredObject<T>(object: StoredObject, change: (stored: T) => T | undefined): StoredObject {
   try {
-    const changed = change(JSON.parse(jsonOf("", object.value)) as T);
-    return changed ? { ...object, value: Buffer.from(JSON.stringify(changed)) } : object;
+    const changed = change(parseJson(jsonOf("", object.value)) as T);
+    return changed ? { ...object, value: Buffer.from(stringifyJson(changed)) } : object;
   } catch {
     // The source cluster cannot decode this object either.
     return object;

@@ -1,5 +1,5 @@
 // Changes as text.
-import { parseJsonInt64 } from "../../api/codec/exact.ts";
+import { parseJson } from "../../api/codec/exact.ts";
 import { encodeYaml } from "../../api/codec/yaml.ts";
 import { type Change, Change_Type, type Gap } from "../../client/services.ts";
 import { diffLines, hunks } from "../../platform/diff.ts";
@@ -33,7 +33,7 @@ export function changesAsTable(changes: readonly Change[]): string {
 export function changesAsDiffs(changes: readonly Change[], isColored: boolean): string {
   const paint = (kind: keyof typeof colors, text: string) =>
     isColored ? `\x1b[${colors[kind]}m${singleLine(text)}\x1b[0m` : singleLine(text);
-  const yaml = (json: string) => (json ? encodeYaml(parseJsonInt64(json)).trimEnd() : undefined);
+  const yaml = (json: string) => (json ? encodeYaml(parseJson(json)).trimEnd() : undefined);
   const sections = changes.map((change) => {
     const { time, namespace, resource, name, manager, revision, before, after, problem } = change;
     const what = `${resource}/${name}${namespace && ` in ${namespace}`} ${typeOf(change)}`;

@@ -2,6 +2,7 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { safeEncode } from "../../api/rules/generated-names.ts";
 import { fnv32a } from "../../api/rules/hash.ts";
+import { stringifyJson } from "../../platform/bigint-json.ts";
 
 export const TEMPLATE_HASH_LABEL = "pod-template-hash";
 
@@ -10,7 +11,7 @@ const canonicalCache = new WeakMap<object, string>();
 /** Canonical JSON: keys are sorted and empty values omitted, so that equivalent templates are equal. */
 function canonical(value: unknown): string | undefined {
   if (value === null || value === undefined) return undefined;
-  if (typeof value !== "object") return JSON.stringify(value);
+  if (typeof value !== "object") return stringifyJson(value);
   if (Array.isArray(value)) return value.length === 0 ? undefined : `[${value.map((v) => canonical(v) ?? "null").join(",")}]`;
   const members: string[] = [];
   for (const key of Object.keys(value).sort()) {

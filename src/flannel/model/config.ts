@@ -2,6 +2,7 @@
 // net-conf.json elsewhere, with upstream's defaults, validation and error messages
 // (pkg/subnet/config.go).
 
+import { roundIntegers } from "../../api/codec/exact.ts";
 import { JsonSyntaxError, parseJsonStrict } from "../../api/codec/strict.ts";
 import {
   addressBits,
@@ -51,7 +52,7 @@ function fail(message: string): never {
 function parseJson(text: string): unknown {
   if (text.startsWith("\uFEFF")) fail("line 1: JSON does not allow a byte order mark: save the file as UTF-8 without one");
   try {
-    return parseJsonStrict(text).value;
+    return roundIntegers(parseJsonStrict(text).value);
   } catch (error) {
     if (!(error instanceof JsonSyntaxError)) throw error;
     const before = text.slice(0, error.offset).split("\n");

@@ -1,6 +1,7 @@
 // The checkpoint of prepared ResourceClaims. It has upstream's format, so either kubelet can replace the other.
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import { readJson, writeDurable } from "../../platform/files.ts";
 
 /** A device that a driver has prepared. */
@@ -43,6 +44,6 @@ export function readCheckpoint(rootDir: string): PreparedClaim[] {
 }
 
 export function writeCheckpoint(rootDir: string, claims: readonly PreparedClaim[]): void {
-  const Data = JSON.stringify({ ...type, ClaimInfoStateList: claims });
+  const Data = stringifyJson({ ...type, ClaimInfoStateList: claims });
   writeDurable(join(rootDir, CLAIMS_FILE), JSON.stringify({ Data, Checksum: crc32(Data) }), 0o600);
 }

@@ -2,6 +2,7 @@
 // only one node, so most results stay valid.
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
+import { stringifyJson } from "../../platform/bigint-json.ts";
 
 /** One result per claim, or the reason why the allocation failed. */
 export type NodeAllocation = readonly resource.AllocationResult[] | string;
@@ -19,7 +20,7 @@ export class AllocationCache {
 
   /** The cached results for claims with these specs. */
   resultsForClaims(claims: readonly resource.ResourceClaim[]): WeakMap<core.Node, Entry> {
-    const key = JSON.stringify(claims.map((c) => c.spec));
+    const key = stringifyJson(claims.map((c) => c.spec));
     let known = this.#bySpec.get(key);
     if (!known) {
       if (this.#bySpec.size >= MAX_SPECS) this.clear();

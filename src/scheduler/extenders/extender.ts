@@ -2,6 +2,7 @@
 import { parseDuration } from "../../api/codec/time.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { initAndRegularContainers } from "../../api/rules/pods.ts";
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { readFileSync } from "../../platform/file-system.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
@@ -148,7 +149,7 @@ export class Extender {
     const response = await directFetch(url, {
       method: "POST",
       headers: { "content-type": "application/json" },
-      body: JSON.stringify(body),
+      body: stringifyJson(body),
       signal: AbortSignal.timeout(this.#timeout),
       tls: this.#tls,
     });

@@ -1,5 +1,6 @@
 // Runs jq expressions over JSON values.
 import { deepEqual } from "../../api/equal.ts";
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import { type Expr, parse } from "./parse.ts";
 
 type Filter = (input: unknown) => Iterable<unknown>;
@@ -12,7 +13,7 @@ const typeOf = (value: unknown) => (value === null || value === undefined ? "nul
 const fail = (reason: string): never => {
   throw new Error(reason);
 };
-const stringify = (value: unknown) => (typeof value === "string" ? value : JSON.stringify(value ?? null));
+const stringify = (value: unknown) => (typeof value === "string" ? value : stringifyJson(value ?? null));
 const expectArray = (value: unknown): unknown[] => (Array.isArray(value) ? value : fail(`${typeOf(value)} is not an array`));
 const string = (value: unknown): string => (typeof value === "string" ? value : fail(`${typeOf(value)} is not a string`));
 

@@ -1,5 +1,6 @@
 // KWOK's additional template functions.
 import type { KubeObject } from "../../api/object.ts";
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import type { FuncMap } from "../template/functions.ts";
 import { healthyNodeConditions } from "./conditions.ts";
 import type { StageContext } from "./rule.ts";
@@ -9,7 +10,7 @@ import { yaml } from "./yaml.ts";
 const VERSION = "v0.7.0";
 
 export const quoted = (value: unknown): string => {
-  const json = JSON.stringify(value ?? null);
+  const json = stringifyJson(value ?? null);
   return typeof value === "string" ? json : JSON.stringify(json);
 };
 

@@ -1,5 +1,6 @@
 // Template functions: Go's built-ins, and the sprig functions that stages use.
 import { deepEqual } from "../../api/equal.ts";
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { createHash } from "../../platform/hash.ts";
 import { randomUUID } from "../../platform/uuid.ts";
@@ -129,7 +130,7 @@ const sprig: FuncMap = {
   randAlpha: (count: number) => random(count, LETTERS.slice(0, 52)),
   randNumeric: (count: number) => random(count, LETTERS.slice(52)),
   uuidv4: () => randomUUID(),
-  toJson: (a: unknown) => JSON.stringify(a ?? null),
+  toJson: (a: unknown) => stringifyJson(a ?? null),
   b64enc: (a: string) => Buffer.from(text(a)).toString("base64"),
   b64dec: (a: string) => Buffer.from(text(a), "base64").toString(),
   sha256sum: (a: string) => createHash("sha256").update(text(a)).digest("hex"),

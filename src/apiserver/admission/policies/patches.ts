@@ -2,6 +2,7 @@
 import { merge } from "../../../api/apply/merge.ts";
 import { listElementKey, mergeTypeOf } from "../../../api/apply/types.ts";
 import { isMap, List, MutableMap, runtimeType, Uint, type Value } from "../../../api/cel/model/values.ts";
+import { fitsInt64, untypedInteger } from "../../../api/codec/exact.ts";
 import { DecodeError, decodeJson } from "../../../api/codec/json.ts";
 import { isObject } from "../../../api/equal.ts";
 import type { Kind } from "../../../api/kinds/model/kind.ts";
@@ -20,8 +21,8 @@ export class MutationError extends Error {
 function toJson(value: Value, typeName?: string): unknown {
   if (typeof value === "bigint" || value instanceof Uint) {
     const integer = value instanceof Uint ? value.value : value;
-    if (!Number.isSafeInteger(Number(integer))) throw new MutationError(`the number ${integer} is too large`);
-    return Number(integer);
+    if (!fitsInt64(integer)) throw new MutationError(`the number ${integer} is too large`);
+    return untypedInteger(integer);
   }
   if (typeof value !== "object" || value === null) return value;
   if (value instanceof Uint8Array) return Buffer.from(value).toString("base64");

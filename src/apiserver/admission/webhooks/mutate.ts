@@ -1,10 +1,11 @@
 // Calls mutating webhooks in order, and reinvokes them according to their reinvocationPolicy.
 
-import { parseJsonInt64 } from "../../../api/codec/exact.ts";
+import { parseJson } from "../../../api/codec/exact.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { PatchError } from "../../../api/patch/errors.ts";
 import { applyJsonPatch } from "../../../api/patch/json.ts";
 import { internalError } from "../../../api/status.ts";
+import { stringifyJson } from "../../../platform/bigint-json.ts";
 import { Buffer } from "../../../platform/buffer.ts";
 import { BodyDecodeError } from "../../registry/body.ts";
 import type { AdmissionRequest } from "../../registry/registry.ts";
@@ -56,9 +57,9 @@ async function callMutatingHook(
     if (!response?.patch) return false;
     mutated = await patch(request, invocation, response.patch);
     if (audit?.hasLevel("Request")) {
-      const operations = parseJsonInt64(Buffer.from(response.patch, "base64").toString()) as unknown[];
+      const operations = parseJson(Buffer.from(response.patch, "base64").toString()) as unknown[];
       const annotation = { ...webhookIdentity, patch: operations, patchType: "JSONPatch" };
-      if (operations.length > 0) audit.annotate(`patch.webhook.admission.k8s.io/${auditKeySuffix}`, JSON.stringify(annotation));
+      if (operations.length > 0) audit.annotate(`patch.webhook.admission.k8s.io/${auditKeySuffix}`, stringifyJson(annotation));
     }
     return mutated;
   } finally {
@@ -75,9 +76,7 @@ async function patch(
   let next: unknown;
   let operations: unknown;
   try {
-    // Only custom resources can hold integers beyond 2^53.
-    const parse = matchedResource.info.definition && !request.bodyKind ? parseJsonInt64 : JSON.parse;
-    operations = parse(Buffer.from(encoded, "base64").toString());
+    operations = parseJson(Buffer.from(encoded, "base64").toString());
     if (Array.isArray(operations) && operations.length === 0) return false;
     if (request.operation === "delete" || request.operation === "connect")
       throw internalError(

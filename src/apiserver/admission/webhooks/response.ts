@@ -1,6 +1,7 @@
 // Verifies the responses of admission webhooks (k8s.io/apiserver/pkg/admission/plugin/webhook/request).
 import type { AdmissionResponse, AdmissionReview } from "../../../api/gen/admission/v1.ts";
 import { type Status, StatusError } from "../../../api/status.ts";
+import { stringifyJson } from "../../../platform/bigint-json.ts";
 
 const supportedVersions = ["v1", "v1beta1"];
 
@@ -22,7 +23,7 @@ export function verifyResponse(answer: unknown, apiVersion: string, uid: string,
   const { patch = "", patchType } = response;
   // v1beta1 does not require the remaining checks.
   if (apiVersion.endsWith("/v1beta1")) return { ...response, patchType: "JSONPatch" };
-  if (response.uid !== uid) refuse(`expected response.uid=${JSON.stringify(uid)}, got ${JSON.stringify(response.uid ?? "")}`);
+  if (response.uid !== uid) refuse(`expected response.uid=${JSON.stringify(uid)}, got ${stringifyJson(response.uid ?? "")}`);
   if (review.apiVersion !== apiVersion || review.kind !== "AdmissionReview")
     refuse(`expected webhook response of ${apiVersion}, Kind=AdmissionReview, got ${review.apiVersion ?? ""}, Kind=${review.kind ?? ""}`);
   if (!isMutating) {
@@ -33,7 +34,7 @@ export function verifyResponse(answer: unknown, apiVersion: string, uid: string,
   if (patch && patchType === undefined) refuse("webhook returned response.patch but not response.patchType");
   if (!patch && patchType !== undefined) refuse("webhook returned response.patchType but not response.patch");
   if (patchType === "") refuse('webhook returned invalid response.patchType of ""');
-  if (patch && patchType !== "JSONPatch") throw new Error(`unsupported patch type ${JSON.stringify(patchType)}`);
+  if (patch && patchType !== "JSONPatch") throw new Error(`unsupported patch type ${stringifyJson(patchType)}`);
   return response;
 }
 

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { AdmissionRequest, AdmissionResponse } from "../../../api/gen/admission/v1.ts";
 import type { MutatingWebhook } from "../../../api/gen/admissionregistration/v1.ts";
+import { stringifyJson } from "../../../platform/bigint-json.ts";
 import { issueCertificate } from "../../../platform/crypto/certificate.ts";
 import { startApiServer, type TestApiServer } from "../../../testing/api-server.ts";
 import { untilTrue } from "../../../testing/until.ts";
@@ -72,7 +73,7 @@ async function configure(kind: "mutating" | "validating", name: string, ...webho
   created.push(`${path}/${name}`);
 }
 const patch = (...operations: object[]): Partial<AdmissionResponse> => ({
-  patch: Buffer.from(JSON.stringify(operations)).toString("base64"),
+  patch: Buffer.from(stringifyJson(operations)).toString("base64"),
   patchType: "JSONPatch",
 });
 async function create(name: string, more: object = {}, query = "") {

@@ -3,6 +3,7 @@ import type { CustomResourceColumnDefinition } from "../../../api/gen/apiextensi
 import { type Path, PathError, parsePath } from "../../../api/jsonpath.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { type Cell, type Column, name, nameColumn, type Printer, timeSince } from "../../../api/printers/column.ts";
+import { stringifyJson } from "../../../platform/bigint-json.ts";
 
 const ageColumn: CustomResourceColumnDefinition = {
   name: "Age",
@@ -67,7 +68,7 @@ function cellOf(type: string, path: Path, object: KubeObject): Cell {
 
 function textOf(value: unknown): string {
   if (value === null) return "<no value>";
-  return typeof value === "object" ? JSON.stringify(sorted(value)) : String(value);
+  return typeof value === "object" ? stringifyJson(sorted(value)) : String(value);
 }
 
 /** Sorts keys, as Go does when it encodes maps. */

@@ -6,6 +6,7 @@ import { type KubeObject, parseApiVersion } from "../../../api/object.ts";
 import { unknownError } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { validateAnnotations, validateLabels } from "../../../api/validation/meta.ts";
+import { stringifyJson } from "../../../platform/bigint-json.ts";
 import { randomUUID } from "../../../platform/uuid.ts";
 
 /** Sends a ConversionReview to the webhook, and resolves with the response. */
@@ -55,7 +56,7 @@ function convertedIn(answer: ConversionReview | null, version: string, uid: stri
   if (strict && (apiVersion !== version || kind !== "ConversionReview"))
     return `expected webhook response of ${formatGvk(version, "ConversionReview")}, got ${formatGvk(apiVersion, kind)}`;
   if (!response) return "no response provided";
-  if (strict && response.uid !== uid) return `expected response.uid=${JSON.stringify(uid)}, got ${JSON.stringify(response.uid ?? "")}`;
+  if (strict && response.uid !== uid) return `expected response.uid=${JSON.stringify(uid)}, got ${stringifyJson(response.uid ?? "")}`;
   const { status = "", message } = response.result ?? {};
   if (status !== "Success") return message || `response.result.status was '${status}', not 'Success'`;
   return response.convertedObjects ?? [];

@@ -1,6 +1,9 @@
 // Reads and writes the fields that a CRD refers to by simple JSON paths, such as ".spec.replicas".
+
+import { roundInt64 } from "../../../api/codec/exact.ts";
 import type { Mutable } from "../../../api/equal.ts";
 import type { KubeObject } from "../../../api/object.ts";
+import { stringifyJson } from "../../../platform/bigint-json.ts";
 
 type Object = Record<string, unknown>;
 
@@ -24,16 +27,18 @@ const goNames: Readonly<Record<string, string>> = { string: "string", boolean: "
 const goType = (value: unknown): string => {
   if (value === null) return "<nil>";
   if (Array.isArray(value)) return "[]interface {}";
+  if (typeof value === "bigint") return "int64";
   return typeof value === "number" ? (Number.isInteger(value) ? "int64" : "float64") : goNames[typeof value]!;
 };
 const mismatch = (path: string, value: unknown, expected: string) => {
-  const shown = typeof value === "string" ? value : JSON.stringify(value);
+  const shown = typeof value === "string" ? value : stringifyJson(value);
   return `.${pathSegments(path).join(".")} accessor error: ${shown} is of the type ${goType(value)}, expected ${expected}`;
 };
 
 export function integerAt(object: KubeObject, path: string): FieldLookup<number> {
   const value = valueAt(object, path);
   if (value === undefined) return { value: 0, missing: true };
+  if (typeof value === "bigint") return { value: roundInt64(value) };
   return Number.isInteger(value) ? { value: value as number } : { value: 0, error: mismatch(path, value, "int64") };
 }
 

@@ -1,7 +1,7 @@
 // Derives the MessageSchema for decoding, apply and OpenAPI from the schema of a CRD version.
 
 import { mergeTypeOf } from "../../../api/apply/types.ts";
-import { DecodeError, decodeJson } from "../../../api/codec/json.ts";
+import { DecodeError, decodeJson, rejectNonFinite } from "../../../api/codec/json.ts";
 import type { Decoded, DecodeOptions } from "../../../api/decoded.ts";
 import { copy, isObject } from "../../../api/equal.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
@@ -72,6 +72,7 @@ const INT64_LIMIT = 2 ** 63;
 /** Throws a DecodeError for an integer that has already lost precision. */
 function rejectUnsafeIntegers(value: Json | undefined, schema: JSONSchemaProps | undefined, at: string): void {
   if (typeof value === "number") {
+    rejectNonFinite(value);
     const size = Math.abs(value);
     if (size <= MAX_EXACT_INTEGER || size >= INT64_LIMIT || !Number.isInteger(value) || schema?.type === "number") return;
     throw new DecodeError(`number in field ${at} exceeds ${MAX_EXACT_INTEGER} and cannot be stored exactly; use a string`);

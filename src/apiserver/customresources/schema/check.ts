@@ -8,6 +8,7 @@ import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { MAX_CAUSES } from "../../../api/status.ts";
 import type { Errors } from "../../../api/validation/errors.ts";
+import { stringifyJson } from "../../../platform/bigint-json.ts";
 import { fieldSchemaOf, itemsOf, type Json } from "./fields.ts";
 import { enforcedFormat, hasFormat, isInRange } from "./formats.ts";
 
@@ -124,8 +125,8 @@ class Checker {
     // Upstream truncates a fraction before comparing it with an integer.
     const truncated = typeof value === "number" ? Math.trunc(value) : value;
     if (!allowed || allowed.some((v) => deepEqual(v, value) || (numeric(v as Json) && v === truncated))) return;
-    const values = allowed.map((v) => (typeof v === "string" ? v : JSON.stringify(v)));
-    result.add(path, `${path} in body should be one of ${JSON.stringify(allowed)}`, (errors, at) =>
+    const values = allowed.map((v) => (typeof v === "string" ? v : stringifyJson(v)));
+    result.add(path, `${path} in body should be one of ${stringifyJson(allowed)}`, (errors, at) =>
       errors.notSupported(at, value, values, true),
     );
   }
@@ -146,7 +147,7 @@ class Checker {
     if (!format || schema.type === "integer" || schema.type === "number") return;
     result.matches++;
     if (!hasFormat(value, format)) {
-      const message = `${path} in body must be of type ${format}: ${JSON.stringify(value)}`;
+      const message = `${path} in body must be of type ${format}: ${stringifyJson(value)}`;
       result.add(path, message, (errors, at) => errors.typeInvalid(at, value, message));
     }
   }
@@ -276,7 +277,7 @@ export function correlateOldItems(schema: JSONSchemaProps, old: Json): ((item: J
   /** Returns undefined for an item that lacks one of its keys. */
   const keyOf = (item: Json) =>
     isObject(item) && keys.every((key) => Object.hasOwn(item, key) && typeof item[key] !== "object")
-      ? JSON.stringify(keys.map((key) => item[key]))
+      ? stringifyJson(keys.map((key) => item[key]))
       : undefined;
   const known = new Map(old.map((item) => [keyOf(item), item]));
   return (item) => {

@@ -7,6 +7,7 @@ import { isObject } from "../../../api/equal.ts";
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { Errors } from "../../../api/validation/errors.ts";
+import { stringifyJson } from "../../../platform/bigint-json.ts";
 import { checkSchema } from "./check.ts";
 import { checkEmbedded } from "./embedded.ts";
 import { itemsOf, type Json } from "./fields.ts";
@@ -89,7 +90,7 @@ const compileArray: Compile = (schema, gates) => {
   const items = itemsOf(schema);
   if (!items) return interpreted(schema, gates);
   const acceptsItem = compileSchema(items, gates);
-  const identity = (item: Json) => JSON.stringify(type === "map" ? keys.map((key) => isObject(item) && (item[key] ?? null)) : item);
+  const identity = (item: Json) => stringifyJson(type === "map" ? keys.map((key) => isObject(item) && (item[key] ?? null)) : item);
   const isUnique = (all: Json[]) => all.length < 2 || new Set(all.map(identity)).size === all.length;
   return (value) =>
     Array.isArray(value) &&

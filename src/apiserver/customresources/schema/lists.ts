@@ -1,6 +1,7 @@
 // Checks that set and map lists have no duplicates.
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import type { Errors } from "../../../api/validation/errors.ts";
+import { stringifyJson } from "../../../platform/bigint-json.ts";
 import { fieldSchemaOf, itemsOf, type Json } from "./fields.ts";
 
 export function checkLists(value: Json, schema: JSONSchemaProps | undefined, errors: Errors, at = ""): void {
@@ -34,7 +35,7 @@ function checkKeys(items: readonly Json[], keys: readonly string[], errors: Erro
 function duplicateIndexes(values: readonly Json[]): number[] {
   const seen = new Map<string, number>();
   return values.flatMap((value, i) => {
-    const text = JSON.stringify(value);
+    const text = stringifyJson(value);
     const times = seen.get(text) ?? 0;
     seen.set(text, times + 1);
     return times === 1 ? [i] : [];

@@ -1,5 +1,6 @@
 // The client for the REST API of the server that served the page.
 
+import { jsonSerializer } from "../../../api/codec/serializer.ts";
 import { BEARER_PROTOCOL, SESSION_PATH, STREAM_PROTOCOL } from "../../protocol.ts";
 import { apiPrefix, backend } from "../model/backend.ts";
 import { parseWarnings } from "../model/text.ts";
@@ -175,12 +176,12 @@ export const pause = (ms: number): Promise<void> => new Promise((resolve) => set
 /** Returns the parsed response. Without `pretty=false`, the API server indents JSON for browsers. */
 export async function getJson<T>(path: string, options?: RequestOptions): Promise<T> {
   const response = await request(`${path}${path.includes("?") ? "&" : "?"}pretty=false`, options);
-  return response.json() as Promise<T>;
+  return jsonSerializer.decodeObject(await response.text()).value as T;
 }
 
 /** Sends an object as JSON, and returns the parsed response. */
 export const sendJson = <T>(method: string, path: string, body: unknown, options?: RequestOptions): Promise<T> =>
-  getJson<T>(path, { method, type: "application/json", body: JSON.stringify(body), ...options });
+  getJson<T>(path, { method, type: "application/json", body: jsonSerializer.encodeObject(body), ...options });
 
 /** Parses a response body of newline-delimited JSON, and yields one value per line. */
 export async function* jsonLines<T>(response: Response): AsyncGenerator<T> {
@@ -189,7 +190,7 @@ export async function* jsonLines<T>(response: Response): AsyncGenerator<T> {
   for (let part = await reader.read(); !part.done; part = await reader.read()) {
     const lines = (rest + part.value).split("\n");
     rest = lines.pop()!;
-    for (const line of lines) if (line) yield JSON.parse(line) as T;
+    for (const line of lines) if (line) yield jsonSerializer.decodeObject(line).value as T;
   }
 }
 

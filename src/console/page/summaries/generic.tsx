@@ -2,6 +2,7 @@
 // The summary of any other kind, such as a custom resource: its fields as a tree.
 import type { ComponentChildren } from "preact";
 import type { KubeObject } from "../../../api/object.ts";
+import { stringifyJson } from "../../../platform/bigint-json.ts";
 import { conditionsOf } from "../model/health.ts";
 import { Card, chips, type Field, Fields } from "../ui/parts.tsx";
 import { Owners } from "./owners.tsx";
@@ -14,7 +15,7 @@ const isNested = (value: unknown): value is object => typeof value === "object" 
 
 function renderValue(value: unknown, depth: number): ComponentChildren {
   if (!isNested(value)) return String(value);
-  if (depth >= MAX_DEPTH || Object.keys(value).length === 0) return <code>{JSON.stringify(value)}</code>;
+  if (depth >= MAX_DEPTH || Object.keys(value).length === 0) return <code>{stringifyJson(value)}</code>;
   if (!Array.isArray(value)) return <Fields of={fieldsOf(value, depth + 1)} />;
   return value.some(isNested) ? value.map((item) => <div class="item">{renderValue(item, depth)}</div>) : chips(value.map(String));
 }

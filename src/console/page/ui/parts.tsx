@@ -1,6 +1,7 @@
 /** @jsxImportSource preact */
 // The pieces that views are built from.
 import { type ComponentChildren, Fragment } from "preact";
+import { stringifyJson } from "../../../platform/bigint-json.ts";
 import { useKinds } from "../client/discover.ts";
 import type { Health } from "../model/health.ts";
 import { kindOf, type Reference } from "../model/kind.ts";
@@ -57,7 +58,7 @@ export const chips = (items: readonly string[] = []): ComponentChildren[] =>
 
 /** "app=web" for each entry of a map. */
 export const keyValueChips = (map: object | undefined): ComponentChildren[] =>
-  chips(Object.entries(map ?? {}).map(([name, value]) => `${name}=${typeof value === "object" ? JSON.stringify(value) : value}`));
+  chips(Object.entries(map ?? {}).map(([name, value]) => `${name}=${typeof value === "object" ? stringifyJson(value) : value}`));
 
 export const timeAgo = (time: string | undefined): ComponentChildren =>
   time && (

@@ -2,7 +2,7 @@
 // A timeline of object changes, newest first. This module is loaded lazily, because it imports the YAML encoder.
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import { parseJsonInt64 } from "../../../api/codec/exact.ts";
+import { parseJson } from "../../../api/codec/exact.ts";
 import { encodeYaml } from "../../../api/codec/yaml.ts";
 import { type ChangeJson, type ChangesQuery, isByPerson, listChanges } from "../client/history.ts";
 import { usePolled } from "../client/objects.ts";
@@ -19,7 +19,7 @@ const INITIALLY_OPEN = 3;
 
 const tones = { CREATED: "good", UPDATED: "", DELETED: "bad" } as const;
 
-const yaml = (json: string | undefined): string | undefined => json && encodeYaml(parseJsonInt64(json)).trimEnd();
+const yaml = (json: string | undefined): string | undefined => json && encodeYaml(parseJson(json)).trimEnd();
 const dateOf = (time: string | undefined): Date => new Date(Number(time));
 
 function Diff({ change: { resource, namespace, name, revision } }: { change: ChangeJson }) {

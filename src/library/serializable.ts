@@ -1,0 +1,48 @@
+// A cluster's clients return an integer beyond 2^53 as a BigInt, for which JSON.stringify throws. So that a program can still
+// serialize what it has read, the object or list that holds such an integer gets a hidden `toJSON`.
+import { deepFreeze, setKey } from "../api/equal.ts";
+import type { ApiTransport, Target, WatchOptions } from "../client/transport.ts";
+
+type Composite = Record<string, unknown>;
+
+const { rawJSON } = JSON as { rawJSON?(text: string): unknown };
+
+const shallowCopy = (value: Composite): Composite => (Array.isArray(value) ? (value.slice() as unknown as Composite) : { ...value });
+
+function toJSON(this: Composite): Composite {
+  const copy = shallowCopy(this);
+  for (const key in copy) if (typeof copy[key] === "bigint") setKey(copy, key, rawJSON!(String(copy[key])));
+  return copy;
+}
+
+/** Copies only the parts that have a BigInt, because the rest is shared with the API server. */
+function serializable<T>(value: T): T {
+  if (typeof value !== "object" || value === null) return value;
+  let copy: Composite | undefined;
+  for (const key in value) {
+    const member = serializable(value[key]);
+    if (member === value[key] && typeof member !== "bigint") continue;
+    copy ??= shallowCopy(value as Composite);
+    setKey(copy, key, member);
+    if (typeof member === "bigint" && !("toJSON" in copy)) Object.defineProperty(copy, "toJSON", { value: toJSON });
+  }
+  return copy ? deepFreeze(copy as T) : value;
+}
+
+/** Has no effect on Node.js 20, whose JSON.stringify cannot write such an integer. */
+export function withSerializableIntegers(transport: ApiTransport): ApiTransport {
+  if (!rawJSON) return transport;
+  return {
+    get: async (...request) => serializable(await transport.get(...request)),
+    list: async (...request) => serializable(await transport.list(...request)),
+    create: async (...request) => serializable(await transport.create(...request)),
+    update: async (...request) => serializable(await transport.update(...request)),
+    patch: async (...request) => serializable(await transport.patch(...request)),
+    delete: async (...request) => serializable(await transport.delete(...request)),
+    deleteCollection: (...request) => transport.deleteCollection(...request),
+    async *watch<T>(target: Target, options: WatchOptions, signal: AbortSignal) {
+      for await (const event of transport.watch<T>(target, options, signal)) yield serializable(event);
+    },
+    raw: async (path) => serializable(await transport.raw(path)),
+  };
+}
