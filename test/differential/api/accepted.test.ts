@@ -15,6 +15,7 @@ function unaccepted(kind: string, ours: Body, upstream: Body, version: string): 
     hasStatus: false,
     hasEmpty: true,
     hasListAsString: false,
+    hasOddSegment: false,
     isRejected: "code" in ours,
     isUnchanged: false,
   };

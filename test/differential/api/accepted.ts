@@ -19,6 +19,9 @@ const withOptionalKeys = new RegExp(`^(${POD_SPEC_KINDS}|ServiceAccount|Widget|F
 const WITH_METADATA = /^[A-Z]\w+$/;
 /** For a row that the exact wording of an outcome confines. */
 const ANY_FIELD = /^/;
+const BUILT_IN = /^(?!Widget$)/;
+/** The generated raw JSON has its integers under this key. */
+const TYPED_FIELD = /^(?!.*untyped)/;
 const PRESENT = /^(?!absent$)/;
 const UNKNOWN_FIELD = /^(absent$|unknown field)/;
 const NUMBER = /^\d+$/;
@@ -41,6 +44,30 @@ export const apiDifferences: readonly Row<Pattern>[] = [
     difference:
       "The value that a cause shows, the order of causes and their repetitions can differ. Their fields, reasons and explanations are the same.",
     reason: "Upstream repeats some errors, and prints values as its Go types.",
+  },
+  {
+    accepts: [
+      object(BUILT_IN, TYPED_FIELD, "9007199254740992", "9007199254740993"),
+      object(BUILT_IN, TYPED_FIELD, "9223372036854775000", "9223372036854775807"),
+      object(BUILT_IN, TYPED_FIELD, "-9223372036854775000", "-9223372036854775808"),
+    ],
+    difference: "An `int64` field of a built-in kind is rounded to a double beyond ±2^53. Custom resources and raw JSON are exact.",
+    reason: "These fields are durations, IDs and counters, which kubun computes with as JavaScript numbers.",
+  },
+  {
+    accepts: [
+      error(
+        WITH_METADATA,
+        ANY_FIELD,
+        /^4(00|22) .*cannot unmarshal number -?\d{10,} into Go .* of type int(32|64)\)?$/,
+        /^(20[01]|40[39]|422)/,
+        {
+          verb: /^(strategic|apply)$/,
+        },
+      ),
+    ],
+    difference: "An integer that does not fit its field is rejected in a strategic merge patch and an apply too, as in every other write.",
+    reason: "Upstream keeps the low bits there, so `replicas: 4294967296` scales to 0.",
   },
   {
     accepts: [
@@ -446,6 +473,17 @@ export const apiDifferences: readonly Row<Pattern>[] = [
     reason: "Upstream with containerd 1.7 loses the output in most calls, but not in all.",
   },
   {
+    accepts: [
+      form(SPELLED, "", /^40[346] /, /^(200|40[03-6]) /, { hasOddSegment: true }),
+      error(SPELLED, "", /^40[34] /, /^40[34] /, { hasOddSegment: true }),
+    ],
+    difference:
+      "A path with an empty segment, a dot segment or too many segments gets 403 or 404, where upstream may give the other, 400, or the object.",
+    reason:
+      "kubun never guesses which resource such a path means. Upstream ignores extra slashes at the end, so `DELETE …/configmaps//` deletes the collection.",
+  },
+  {
+    accepts: [form(SPELLED, "", /^(200|400|404|406|422) /, /^405 /, { verb: "head" })],
     difference: "`HEAD` is answered as `GET`, `Accept: application/*` gets JSON, and media types are case-insensitive.",
     reason: "HTTP defines them so. Upstream answers with 405, 406 or 415.",
   },

@@ -2,6 +2,7 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 import type { Endpoint } from "../../../src/apiserver/testing/contract.ts";
 import { type RawRequest, type RawResponse, types } from "../../../src/apiserver/testing/raw-requests.ts";
+import { stringifyExact } from "./exact-json.ts";
 
 /** Milliseconds. A server that takes a request for a watch would never end it. */
 const TIMEOUT = 90_000;
@@ -32,7 +33,7 @@ export class Client implements Disposable {
       { ":method": method, ":path": path, "content-type": type, ...headers },
       { endStream: !body },
     );
-    if (body) stream.end(JSON.stringify(body));
+    if (body) stream.end(body instanceof Uint8Array ? body : stringifyExact(body));
     const response = { code: 0, text: "", warnings: "" };
     return new Promise((resolve, reject) => {
       stream.setEncoding("utf8");

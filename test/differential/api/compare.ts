@@ -1,6 +1,7 @@
 // How two servers' responses to the same request differ, apart from what each chooses for itself.
 import type { RawResponse } from "../../../src/apiserver/testing/raw-requests.ts";
 import type { Json, JsonObject } from "./edits.ts";
+import { parseExact, stringifyExact } from "./exact-json.ts";
 
 export interface Difference {
   /** "wording" is the text of an error that both have, and "form" what a parser hides, such as the order of keys. */
@@ -47,7 +48,7 @@ const chosen: readonly [field: RegExp, isEquivalent: Equivalence][] = [
 
 /** @param ignoresStatus leaves out the status and its managers */
 function normalized(text: string, ignoresStatus = false): JsonObject {
-  const body = JSON.parse(text) as JsonObject;
+  const body = parseExact<JsonObject>(text);
   const metadata = ((body.object as JsonObject | undefined) ?? body).metadata as JsonObject | undefined;
   const keyOf = ({ manager, operation, subresource, apiVersion }: JsonObject): string =>
     `${manager} ${operation} ${subresource} ${apiVersion}`;
@@ -84,7 +85,7 @@ export function eventsOf(text: string): JsonObject[] {
 
 export function* eventDifferences(ours: readonly JsonObject[], upstream: readonly JsonObject[]): Generator<Difference> {
   const [a, b] = [ours, upstream].map((events) =>
-    events.map(({ type, object }) => (type === "ERROR" ? JSON.stringify(object) : type)).join(),
+    events.map(({ type, object }) => (type === "ERROR" ? stringifyExact(object) : type)).join(),
   );
   if (a !== b) return yield* between(a, b, "events");
   for (const [i, { object }] of ours.entries()) yield* between(object, upstream[i]!.object);
@@ -95,8 +96,8 @@ function* between(ours: Json | undefined, upstream: Json | undefined, field = ""
   const whole = (): Difference => ({
     aspect: "object",
     field,
-    ours: JSON.stringify(ours) ?? "absent",
-    upstream: JSON.stringify(upstream) ?? "absent",
+    ours: stringifyExact(ours) ?? "absent",
+    upstream: stringifyExact(upstream) ?? "absent",
   });
   if (typeof ours !== typeof upstream) return yield whole();
   if (
@@ -106,7 +107,7 @@ function* between(ours: Json | undefined, upstream: Json | undefined, field = ""
     return;
   if (typeof ours !== "object" || !ours || !upstream || Array.isArray(ours) !== Array.isArray(upstream)) return yield whole();
   // Upstream discards all entries where kubun records an element by its index, so they cannot be paired.
-  if (field.endsWith(".managedFields") && /"i:\d+"/.test(JSON.stringify(ours))) return yield whole();
+  if (field.endsWith(".managedFields") && /"i:\d+"/.test(stringifyExact(ours))) return yield whole();
   if (Array.isArray(ours) && ours.length !== (upstream as Json[]).length) return yield whole();
   // Differences in managedFields often follow from those in the fields.
   const keys = [...new Set([...Object.keys(ours), ...Object.keys(upstream)])].sort((a, b) => +(a === "metadata") - +(b === "metadata"));

@@ -1,7 +1,7 @@
 // Random changes of an object, by its schema: most leave it valid or nearly so.
 import type { FieldSchema, MessageSchema } from "../../../src/api/schema.ts";
 
-export type Json = null | boolean | number | string | Json[] | { [name: string]: Json };
+export type Json = null | boolean | number | bigint | string | Json[] | { [name: string]: Json };
 export type JsonObject = { [name: string]: Json };
 
 /** Sets the value at a path, or removes it. */
@@ -87,6 +87,18 @@ const annotations: Readonly<Record<string, readonly string[]>> = {
 };
 const resourceNames: readonly string[] = ["cpu", "memory", "storage", "example.com/b", "hugepages-2Mi"];
 
+/** Integers at the limits of int32, of a double, of int64 and of a time.Duration in seconds, and beyond them. */
+export const boundaries: readonly Json[] = [
+  -(2 ** 31),
+  2 ** 31,
+  999_999_999_999,
+  2 ** 53 - 1,
+  2n ** 53n + 1n,
+  2n ** 63n - 1n,
+  -(2n ** 63n),
+  2n ** 63n,
+];
+
 /** How often a value is one that is probably wrong. */
 const ODD = 0.12;
 
@@ -94,6 +106,7 @@ function scalar(field: FieldSchema, random: Random): Json {
   const isOdd = random.chance(ODD);
   if (field.type === "bool") return random.chance(0.6);
   if (field.type === "bytes") return isOdd ? "" : "Yg==";
+  if (field.type !== "string" && !isOdd && random.chance(ODD)) return random.pick(boundaries);
   if (field.type !== "string") return random.pick(isOdd ? [-1, 0, 65_536, 2 ** 31 - 1] : [1, 2, 80, 3600]);
   if (isOdd) return random.pick(/ips?$|cidr|addresses|ranges/i.test(field.json) ? oddAddresses : oddTexts);
   return random.pick(field.values?.values ?? usualTexts.find(([name]) => name.test(field.json))![1]);
@@ -119,7 +132,7 @@ function element(field: FieldSchema, random: Random, depth: number): Json {
     case "OBJECT":
       return object(message, random, depth + 1);
     default:
-      return { a: "b" };
+      return random.chance(0.5) ? { untyped: random.pick(boundaries.slice(0, -1)) } : { a: "b" };
   }
 }
 

@@ -17,6 +17,8 @@ export interface Circumstances {
   hasEmpty: boolean;
   /** The request has a list in a string field of a custom resource. */
   hasListAsString: boolean;
+  /** The decoded path has a segment that is empty or only dots, or has a percent sign or a line break. */
+  hasOddSegment: boolean;
   isRejected: boolean;
   /** kubun's object is as it was before the request, apart from its metadata. */
   isUnchanged: boolean;
@@ -31,6 +33,7 @@ export const circumstancesOf = (kind: string, { flags, upstream }: Versions): Ci
   hasStatus: false,
   hasEmpty: false,
   hasListAsString: false,
+  hasOddSegment: false,
   isRejected: false,
   isUnchanged: false,
 });

@@ -5,6 +5,7 @@ import { isAccepted } from "./accepted.ts";
 import type { Client } from "./client.ts";
 import { type Difference, differencesOf, eventDifferences, eventsOf } from "./compare.ts";
 import type { JsonObject } from "./edits.ts";
+import { parseExact } from "./exact-json.ts";
 import { circumstancesOf } from "./patterns.ts";
 import { describeEdit, requestOf, type Script, type Step, smallerScripts } from "./script.ts";
 import type { Servers } from "./servers.ts";
@@ -43,7 +44,7 @@ class Run {
     for (;;) {
       if (step.verb === "update" && !this.#current) await this.send({ verb: "get", edits: [] });
       const response = await this.#client.send(requestOf(this.#script, step, this.#name, this.#current));
-      if (response.code < 300 && !step.dryRun && step.verb !== "table") this.#remember(step, JSON.parse(response.text));
+      if (response.code < 300 && !step.dryRun && step.verb !== "table") this.#remember(step, parseExact(response.text));
       if (!targetOf(this.#script.kind).hasStatusController || !response.text.includes("the object has been modified")) return response;
       this.#current = undefined;
     }
@@ -68,7 +69,7 @@ class Run {
       await this.#client.send({
         method: "PUT",
         path: `${path}/finalize`,
-        body: { ...JSON.parse(text), spec: {}, metadata: await this.#metadata() },
+        body: { ...parseExact<JsonObject>(text), spec: {}, metadata: await this.#metadata() },
       });
   }
 
@@ -124,7 +125,7 @@ export class Player {
         const { verb, subresource = "", edits } = step;
         const hasStatus = !subresource && edits.some(({ path }) => path[0] === "status");
         const hasEmpty = edits.some((edit) => /[=:](\[\]|\{\})/.test(describeEdit(edit)));
-        const isUnchanged = Bun.deepEquals(before, contentOf(JSON.parse(ours!.text)));
+        const isUnchanged = Bun.deepEquals(before, contentOf(parseExact(ours!.text)));
         const circumstances = { ...watching, verb, subresource, hasStatus, hasEmpty, isRejected: ours!.code >= 400, isUnchanged };
         const difference = differences.find((one) => !isAccepted(one, circumstances));
         if (difference) return { steps: i + 1, finding: { script: { ...script, steps: script.steps.slice(0, i + 1) }, difference } };

@@ -1,10 +1,14 @@
 // A script is a sequence of requests for one object. This generates scripts, and turns their steps into requests.
+
+import { DecodeError, decodeJson } from "../../../src/api/codec/json.ts";
+import { builtinSchema, encodeProtobuf } from "../../../src/api/codec/protobuf.ts";
 import { kindNamed } from "../../../src/api/kinds/mod.ts";
 import { applyMergePatch } from "../../../src/api/patch/merge.ts";
 import { schemaForVersion } from "../../../src/api/schema.ts";
 import type { KubernetesVersion } from "../../../src/api/version.ts";
 import { type RawRequest, types } from "../../../src/apiserver/testing/raw-requests.ts";
 import { type Edit, edited, type Json, type JsonObject, type Random, randomEdit } from "./edits.ts";
+import { stringifyExact } from "./exact-json.ts";
 import { subresources, targetOf } from "./targets.ts";
 
 const writes = ["update", "update", "merge", "strategic", "jsonPatch", "apply", "apply", "apply"] as const;
@@ -17,6 +21,8 @@ export interface Step {
   manager?: string;
   force?: boolean;
   dryRun?: boolean;
+  /** The body of a create or an update is protobuf, if it can be. */
+  isProtobuf?: boolean;
 }
 
 export interface Script {
@@ -65,6 +71,7 @@ export function randomScript(
       ...(random.chance(0.5) && { manager: random.pick(verb === "apply" ? ["other", "kubectl"] : ["other", CLIENT_SIDE_APPLY]) }),
       ...(verb === "apply" && random.chance(0.4) && { force: true }),
       ...((target.isCreateOnly || random.chance(0.1)) && { dryRun: true }),
+      ...((isCreated || verb === "create" || verb === "update") && random.chance(0.25) && { isProtobuf: true }),
     };
   };
   if (target.isCreateOnly) return { kind, sample, watch: false, steps: Array.from({ length: STEPS }, () => step("create")) };
@@ -91,7 +98,18 @@ function patchedPart(object: JsonObject, { path }: Edit): Edit["path"] {
 
 function withLastApplied(object: JsonObject, configuration: JsonObject): JsonObject {
   const path = ["metadata", "annotations", "kubectl.kubernetes.io/last-applied-configuration"];
-  return edited(object, [{ path, value: `${JSON.stringify(configuration)}\n` }]);
+  return edited(object, [{ path, value: `${stringifyExact(configuration)}\n` }]);
+}
+
+/** The body as a Go client would send it. A custom resource stays JSON, and so does a body with a value that its field cannot hold. */
+function asProtobuf(body: JsonObject): Pick<RawRequest, "body" | "type"> {
+  const schema = builtinSchema(body as { apiVersion: string; kind: string });
+  try {
+    return schema ? { type: types.protobuf, body: encodeProtobuf(schema, decodeJson(schema, body).object) } : { body };
+  } catch (error) {
+    if (error instanceof DecodeError) return { body };
+    throw error;
+  }
 }
 
 /** @param current the object as this server last returned it */
@@ -109,14 +127,15 @@ export function requestOf(script: Script, step: Step, name: string, current: Jso
     return { path: part, value: valueAt(edited(sample, [edit]), part) };
   });
   const { body: otherKind, sample: extra = {} } = subresources[subresource]!;
+  const encoded = (body: JsonObject) => (step.isProtobuf ? asProtobuf(body) : { body });
   switch (verb) {
     case "create":
-      return { method: "POST", path: subresource ? path : `${collection}?${query}`, body: annotated(configuration) };
+      return { method: "POST", path: subresource ? path : `${collection}?${query}`, ...encoded(annotated(configuration)) };
     case "update":
       return {
         method: "PUT",
         path,
-        body: current && !otherKind ? edited(applyMergePatch(current, extra) as JsonObject, edits) : configuration,
+        ...encoded(current && !otherKind ? edited(applyMergePatch(current, extra) as JsonObject, edits) : configuration),
       };
     case "apply":
       return { method: "PATCH", path, type: types.apply, body: configuration };
@@ -146,6 +165,7 @@ export function* smallerScripts(script: Script): Generator<Script> {
   for (const i of [...steps.keys()].slice(0, script.watch ? undefined : -1).reverse()) yield { ...script, steps: steps.toSpliced(i, 1) };
   for (const [i, step] of steps.entries()) {
     const changed = (change: Partial<Step>): Script => ({ ...script, steps: steps.with(i, { ...step, ...change }) });
+    if (step.isProtobuf) yield changed({ isProtobuf: undefined });
     if (step.manager) yield changed({ manager: undefined });
     for (const [j, edit] of step.edits.entries()) {
       yield changed({ edits: step.edits.toSpliced(j, 1) });
@@ -164,12 +184,18 @@ function* smallerValues(value: Json | undefined): Generator<Json> {
 }
 
 export const describeEdit = ({ path, value }: Edit): string =>
-  `${path.join(".")}${value === undefined ? " removed" : `=${JSON.stringify(value)}`}`;
+  `${path.join(".")}${value === undefined ? " removed" : `=${stringifyExact(value)}`}`;
 
 /** One line for each step. */
 export function describeScript({ steps }: Script): string[] {
-  return steps.map(({ verb, subresource, manager, force, dryRun, edits }) => {
-    const options = [subresource && `/${subresource}`, manager && `as ${manager}`, force && "forced", dryRun && "dry run"];
+  return steps.map(({ verb, subresource, manager, force, dryRun, isProtobuf, edits }) => {
+    const options = [
+      subresource && `/${subresource}`,
+      manager && `as ${manager}`,
+      force && "forced",
+      dryRun && "dry run",
+      isProtobuf && "in protobuf",
+    ];
     return [verb, ...options, ...edits.map(describeEdit)].filter(Boolean).join(" ");
   });
 }

@@ -67,6 +67,16 @@ function randomQuery(choices: Choices, random: Random): string[] {
   });
 }
 
+/** What may stand for a slash. Deno's HTTP server resolves dot segments before kubun sees the request. */
+const slashes = ["%2F", "%2F", "%2f", "%252F", "//", "/%0A/", ...(isWeb ? [] : ["/./", "/a/../", "/%2E/", "/a/%2e%2E/", "/../"])];
+
+/** The path with another spelling of one of its slashes, or with one at its end. */
+function respelled(path: string, random: Random): string {
+  const segments = path.split("/");
+  const at = 2 + random.below(segments.length - 1);
+  return segments.slice(0, at).join("/") + random.pick(slashes) + segments.slice(at).join("/");
+}
+
 function randomRequest(collection: string, typeMeta: object, random: Random): RawRequest {
   const object = `${collection}/${random.pick(["a", "a", "a", "a/", "%61", "absent", "a/absent"])}`;
   const body = { ...random.some(0.85, typeMeta), metadata: { name: "a", labels: { c: "d" } }, ...random.some(0.2, { unknown: 1 }) };
@@ -78,7 +88,9 @@ function randomRequest(collection: string, typeMeta: object, random: Random): Ra
     ["PUT", object, writeParameters, types.json],
     ["PATCH", object, writeParameters, random.pick([types.merge, types.strategic, types.apply])],
     ["DELETE", object, deleteParameters],
-    [random.pick(["OPTIONS", "TRACE"]), random.pick([collection, object]), {}],
+    [random.pick(["OPTIONS", "TRACE", "HEAD"]), random.pick([collection, object]), {}],
+    [random.pick(["GET", "GET", "HEAD", "DELETE"]), respelled(random.pick([collection, `${collection}/a`]), random), {}],
+    [random.pick(["GET", "HEAD"]), respelled(random.pick([collection, "/apis/apps/v1"]), random), {}],
   ]);
   if (method === "POST") body.metadata.name = "new";
   const query = [...(method === "GET" ? [] : ["dryRun=All"]), ...randomQuery(parameters, random)];
@@ -113,5 +125,9 @@ export const spellings: Generator = async (session, random) => {
     { name: "b", annotations: { a: "<&>" } },
   ])
     await session.create(kind, collection, { kind, apiVersion, metadata });
-  for (let i = 0; i < REQUESTS; i++) await session.compare(kind, randomRequest(collection, { kind, apiVersion }, random), withForm);
+  for (let i = 0; i < REQUESTS; i++) {
+    const request = randomRequest(collection, { kind, apiVersion }, random);
+    const hasOddSegment = /\/\/|\/\.+\/|[%\n]/.test(decodeURIComponent(request.path.split("?")[0]!));
+    await session.compare(kind, request, withForm, { hasOddSegment });
+  }
 };

@@ -5,7 +5,7 @@ import type { Script, Step } from "./script.ts";
 import { targetOf } from "./targets.ts";
 
 /** The value as the field holds it. */
-const held = (field: FieldSchema, value: Json): Json => (field.list ? [value] : field.map ? { a: value } : value);
+export const held = (field: FieldSchema, value: Json): Json => (field.list ? [value] : field.map ? { a: value } : value);
 
 /** With only what is required. */
 function minimal(field: FieldSchema): Json {
@@ -22,20 +22,29 @@ function wrongValues({ type, message }: FieldSchema): Json[] {
   return type?.startsWith("int") || message?.json === "INT_OR_STRING" || message?.json === "QUANTITY" ? [-1] : [];
 }
 
-/**
- * @param before the edits that make `value` exist at `path`
- * @param visited names of messages; each is swept where it first occurs
- */
-function* editsOf(message: MessageSchema, value: JsonObject, path: Edit["path"], before: Edit[], visited: Set<string>): Generator<Edit[]> {
+type ValuesOf = (field: FieldSchema, isPresent: boolean) => (Json | undefined)[];
+
+function usualAndWrongValues(field: FieldSchema, isPresent: boolean): (Json | undefined)[] {
+  const usual = minimal(field);
+  const wrong = wrongValues(field).map((value) => held(field, value));
+  return [isPresent ? undefined : held(field, usual), ...wrong, ...(field.list ? [[usual, usual]] : [])];
+}
+
+interface Walk {
+  /** What to set a field to. Undefined removes it. */
+  valuesOf: ValuesOf;
+  /** Names of messages; each is swept where it first occurs. */
+  visited: Set<string>;
+}
+
+/** @param before the edits that make `value` exist at `path` */
+function* editsOf(message: MessageSchema, value: JsonObject, path: Edit["path"], before: Edit[], walk: Walk): Generator<Edit[]> {
+  const { valuesOf, visited } = walk;
   if (visited.has(message.name)) return;
   visited.add(message.name);
   for (const field of editable(message)) {
     const [at, present, usual] = [[...path, field.json], value[field.json], minimal(field)];
-    const values = [
-      present === undefined ? held(field, usual) : undefined,
-      ...wrongValues(field).map((wrong) => held(field, wrong)),
-      ...(field.list ? [[usual, usual]] : []),
-    ];
+    const values = valuesOf(field, present !== undefined);
     // Without a name, a server may choose one.
     for (const own of at.join() === "metadata" ? [] : values) yield [...before, { path: at, value: own }];
     if (field.message?.json !== "OBJECT") continue;
@@ -47,9 +56,18 @@ function* editsOf(message: MessageSchema, value: JsonObject, path: Edit["path"],
       inner,
       key === undefined ? at : [...at, key],
       present ? before : [...before, { path: at, value: whole }],
-      visited,
+      walk,
     );
   }
+}
+
+/** For each field of a kind's sample and each of its values, the edits that set the field. */
+export function fieldEdits(kind: string, walk: Walk): { sample: number; all: Generator<Edit[]> } {
+  const { schema, samples } = targetOf(kind);
+  // Many of a container's fields refer to a volume.
+  const withVolumes = samples.findIndex((object) => (object.spec as JsonObject | undefined)?.volumes);
+  const sample = Math.max(0, withVolumes);
+  return { sample, all: editsOf(schema, { metadata: {}, ...samples[sample] }, [], [], walk) };
 }
 
 /** The steps are dry runs, so several can share the object whose status they write. */
@@ -58,13 +76,8 @@ const STATUS_STEPS = 6;
 export function* sweep(kinds: readonly string[], isComparable: (edit: Edit, subresource: string) => boolean): Generator<Script> {
   const visited = new Set<string>();
   for (const kind of kinds) {
-    const { schema, samples, subresources, isCreateOnly, hasStatusController } = targetOf(kind);
-    // Many of a container's fields refer to a volume.
-    const sample = Math.max(
-      0,
-      samples.findIndex((object) => (object.spec as JsonObject | undefined)?.volumes),
-    );
-    const all = editsOf(schema, { metadata: {}, ...samples[sample] }, [], [], visited);
+    const { subresources, isCreateOnly, hasStatusController } = targetOf(kind);
+    const { sample, all } = fieldEdits(kind, { valuesOf: usualAndWrongValues, visited });
     const { spec = [], status = [] } = Object.groupBy(
       all.filter((edits) => edits.every((edit) => isComparable(edit, ""))),
       ([first]) => (first!.path[0] === "status" ? "status" : "spec"),
