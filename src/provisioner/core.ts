@@ -16,7 +16,11 @@ export const shouldProvision = (claim: core.PersistentVolumeClaim, node: string,
   isWaitingForVolume(claim, type.provisioner) && claim.metadata.annotations?.[volumeAnnotations.selectedNode] === node;
 
 /** Returns why a local directory cannot satisfy the PVC, or undefined. */
-export function unsupportedReason({ spec }: core.PersistentVolumeClaim, { parameters = {} }: storage.StorageClass): string | undefined {
+export function unsupportedReason(
+  { spec }: core.PersistentVolumeClaim,
+  { parameters = {} }: storage.StorageClass,
+  type: VolumeType,
+): string | undefined {
   const modes = spec.accessModes ?? [];
   if (modes.some((mode) => mode === "ReadWriteMany" || mode === "ReadOnlyMany"))
     return `local volumes support only ReadWriteOnce and ReadWriteOncePod, not ${modes.join(", ")}`;
@@ -24,7 +28,7 @@ export function unsupportedReason({ spec }: core.PersistentVolumeClaim, { parame
   if (spec.selector) return "claim Selector is not supported";
   if (spec.dataSource || spec.dataSourceRef) return "data sources are not supported";
   if (spec.volumeAttributesClassName) return "VolumeAttributesClasses are not supported by the local volume provisioner";
-  const [unknown] = Object.keys(parameters);
+  const unknown = Object.keys(parameters).find(type.rejectsParameter);
   return unknown === undefined ? undefined : `unknown parameter ${JSON.stringify(unknown)} of the StorageClass`;
 }
 

@@ -125,7 +125,7 @@ export class Provisioner implements Component {
     const ref = referenceTo(claim, persistentVolumeClaims);
     const name = storageClassOf(claim);
     const storageClass = await transport.get<storage.StorageClass>({ ...storageClasses, name });
-    const unsupported = unsupportedReason(claim, storageClass);
+    const unsupported = unsupportedReason(claim, storageClass, this.#type);
     if (unsupported !== undefined) {
       this.#events.event(
         ref,

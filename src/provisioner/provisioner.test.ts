@@ -9,8 +9,9 @@ import { setDirectoryQuota } from "../platform/linux/project-quota.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { lacks } from "../testing/needs.ts";
 import { until } from "../testing/until.ts";
-import { quotaProjectId } from "./core.ts";
+import { quotaProjectId, unsupportedReason } from "./core.ts";
 import { PROVISIONER, Provisioner } from "./mod.ts";
+import { localPathVolumes, localVolumes } from "./volume-types.ts";
 
 const ends: (() => Promise<void>)[] = [];
 afterEach(async () => {
@@ -65,6 +66,14 @@ test("a PVC for this node gets a world-writable directory, which is deleted with
   await claims.delete("data");
   await until("the volume to go", async () => (await volumes.list()).items.length === 0);
   expect(existsSync(directory)).toBe(false);
+});
+
+test("rancher.io/local-path ignores the StorageClass parameters that the original does not read", () => {
+  const reasonFor = (parameter: string, type = localPathVolumes) =>
+    unsupportedReason({ metadata: {}, spec: {} }, { metadata: {}, provisioner: type.provisioner, parameters: { [parameter]: "x" } }, type);
+  expect(reasonFor("type")).toBeUndefined();
+  expect(reasonFor("pathPattern")).toContain('parameter "pathPattern"');
+  expect(reasonFor("type", localVolumes)).toContain('parameter "type"');
 });
 
 /** Why the temporary directory does not support quotas, or undefined if it does. */

@@ -7,6 +7,8 @@ export interface VolumeType {
   readonly provisioner: string;
   /** Whether the volumes' parent directory is kubun's, which then closes it to other users, and sets disk quotas. */
   readonly ownsRoot: boolean;
+  /** Whether a StorageClass with this parameter cannot be served. Other parameters are ignored. */
+  rejectsParameter(name: string): boolean;
   directoryName(volume: string, claim: { namespace?: string; name?: string } | undefined): string;
   source(path: string): core.PersistentVolumeSpec;
   pathOf(volume: core.PersistentVolume, root: string): string | undefined;
@@ -15,6 +17,7 @@ export interface VolumeType {
 export const localVolumes: VolumeType = {
   provisioner: LOCAL_PROVISIONER,
   ownsRoot: true,
+  rejectsParameter: () => true,
   directoryName: (volume) => volume,
   source: (path) => ({ local: { path } }),
   pathOf: localPathOf,
@@ -27,6 +30,8 @@ export const LOCAL_PATH_ROOT = "/var/local-path-provisioner";
 export const localPathVolumes: VolumeType = {
   provisioner: "rancher.io/local-path",
   ownsRoot: false,
+  // The original reads only these, which move the directory.
+  rejectsParameter: (name) => name === "nodePath" || name === "pathPattern",
   directoryName: (volume, claim) => `${volume}_${claim?.namespace}_${claim?.name}`,
   source: (path) => ({ hostPath: { path, type: "DirectoryOrCreate" } }),
   pathOf: ({ spec }) => spec.hostPath?.path,
