@@ -1,5 +1,5 @@
 // The ConfigMap by which tools such as Tilt find a cluster's registry (KEP-1755). Nodes on other machines learn its port there too.
-import { isNotFound } from "../../api/status.ts";
+import { isForbidden, isNotFound } from "../../api/status.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { type AddonObject, createIfMissing, getIfExists, type NamedTarget, type UnstructuredObject } from "./objects.ts";
 
@@ -29,7 +29,15 @@ const portOf = (live: UnstructuredObject | undefined): number | undefined =>
   Number(live?.metadata.annotations?.[PORT_ANNOTATION]) || undefined;
 
 /** The port of the cluster's own registry, if it has one. */
-export const publishedRegistryPort = async (api: ApiTransport): Promise<number | undefined> => portOf(await getIfExists(api, configMap));
+export async function publishedRegistryPort(api: ApiTransport): Promise<number | undefined> {
+  try {
+    return portOf(await getIfExists(api, configMap));
+  } catch (error) {
+    // Nodes get the permission only together with the registry.
+    if (isForbidden(error)) return undefined;
+    throw error;
+  }
+}
 
 /** Publishes the registry's port. Resolves to false, and changes nothing, if the user has a ConfigMap of that name. */
 export async function publishRegistryHosting(api: ApiTransport, port: number): Promise<boolean> {
