@@ -7,9 +7,6 @@
 ARG BASE=docker.io/library/debian:13-slim
 # Any image with glibc, Node.js and npm.
 ARG BUILD_BASE=docker.io/library/node:24-trixie-slim
-# scripts/release sets these two to "released" and "standalone" in its copy of this file.
-ARG EXECUTABLE=compiled
-ARG IMAGE=node
 
 # Bun compiles for the other architecture too, so this stage needs no emulation.
 FROM --platform=$BUILDPLATFORM $BUILD_BASE AS compiled
@@ -23,7 +20,8 @@ RUN bin/bun scripts/release.ts --out /release --platform "linux-$(echo "$TARGETA
 FROM scratch AS released
 COPY entrypoint kubun-linux-*64 /release/
 
-FROM $EXECUTABLE AS executable
+# scripts/release changes this line in its copy. It cannot be an argument: Podman 4 would skip the stage, and look for an image.
+FROM compiled AS executable
 
 FROM $BASE AS common
 ARG DEBIAN_FRONTEND=noninteractive
@@ -84,5 +82,3 @@ ENV container=docker KUBUN_CLUSTER=/var/lib/kubun/kind KUBUN_KUBERNETES_VERSION=
 # On this signal, systemd shuts down.
 STOPSIGNAL SIGRTMIN+3
 ENTRYPOINT ["/usr/local/bin/entrypoint", "/usr/lib/systemd/systemd"]
-
-FROM $IMAGE

@@ -100,10 +100,9 @@ function add(name: string): string {
 
 for (const platform of wanted) await buildExecutable(add(`kubun-${platform}`), platform);
 for (const source of ["LICENSE", "release/entrypoint"]) copyFileSync(join(root, source), add(source.split("/").at(-1)!));
-const dockerfile = readFileSync(join(root, "Dockerfile"), "utf8")
-  .replace("ARG EXECUTABLE=compiled", "ARG EXECUTABLE=released")
-  .replace("ARG IMAGE=node", "ARG IMAGE=standalone");
-writeFileSync(add("Dockerfile"), dockerfile);
+const dockerfile = readFileSync(join(root, "Dockerfile"), "utf8").replace("FROM compiled AS executable", "FROM released AS executable");
+// The last stage is the default target.
+writeFileSync(add("Dockerfile"), `${dockerfile}\nFROM standalone\n`);
 const installer = readFileSync(join(root, "release/install.sh"), "utf8");
 writeFileSync(add("install.sh"), installer.replace(/^url=$/m, `url=${flags.url ?? ""}`), { mode: 0o755 });
 if (flags.image) {
