@@ -9,6 +9,8 @@ import { isLinux } from "./system.ts";
 const directoryFlags = pathOnlyFlag | constants.O_DIRECTORY | constants.O_NOFOLLOW;
 /** The number of files that are deleted concurrently. */
 const BATCH = 64;
+/** Further directories that are emptied concurrently. Deleting a file may wait for the disk, and locks its directory. */
+const MAX_EXTRA_WALKS = 8;
 
 interface OpenDirectory {
   fd: number;
@@ -46,8 +48,9 @@ function deleteError(path: string, cause: unknown): Error {
 }
 
 class Remover {
-  /** The errors for entries that were not deleted. */
+  /** The errors for entries that were not deleted. A cause comes before the errors of the directories above it. */
   readonly errors: Error[] = [];
+  #extraWalks = 0;
 
   /** Deletes a file or link. Returns true for a directory, which it leaves. */
   async #unlink(directory: OpenDirectory, name: Buffer): Promise<boolean> {
@@ -70,12 +73,18 @@ class Remover {
       const isDirectory = await Promise.all(batch.map((name) => this.#unlink(directory, name)));
       directories.push(...batch.filter((_, n) => isDirectory[n]));
     }
-    for (const name of directories) await this.#removeDirectory(directory, name);
+    const walks: Promise<unknown>[] = [];
+    for (const name of directories) {
+      if (this.#extraWalks < MAX_EXTRA_WALKS) {
+        this.#extraWalks++;
+        walks.push(this.#removeDirectory(directory, name).finally(() => this.#extraWalks--));
+      } else await this.#removeDirectory(directory, name);
+    }
+    await Promise.all(walks);
   }
 
   async #removeDirectory(parent: OpenDirectory, name: Buffer): Promise<void> {
     const path = `${parent.path}/${name}`;
-    const before = this.errors.length;
     try {
       const directory = open(entry(parent, name), path);
       try {
@@ -85,7 +94,7 @@ class Remover {
       } finally {
         closeSync(directory.fd);
       }
-      if (this.errors.length === before) await rmdir(entry(parent, name));
+      await rmdir(entry(parent, name));
     } catch (error) {
       if (code(error) !== "ENOENT") this.errors.push(deleteError(path, error));
     }
