@@ -52,6 +52,16 @@ async function built(files: Record<string, string>, base = nothing, buildArgs = 
   return { store, image: image!, config: config.config!, layers: store.lowerDirs(image!).reverse(), tree };
 }
 
+test.skipIf(lacks("root"))("COPY writes here-documents, and expands variables unless the delimiter is quoted", async () => {
+  const lines = ["FROM scratch", "ARG A=1", "COPY --chmod=755 <<EOF /bin/run", `"$A" '$A' \\$A`, "EOF"];
+  const more = ["COPY <<-'one' plain <<two /etc/", "\t$A \\n", "\tone", "\t$A", "two"];
+  const { layers } = await built({ Dockerfile: [...lines, ...more].join("\n"), plain: "p" });
+  const files = [join(layers[0]!, "bin/run"), ...["one", "two", "plain"].map((name) => join(layers[1]!, "etc", name))];
+  expect(files.map((file) => readFileSync(file, "utf8"))).toEqual([`"1" '1' $A\n`, "$A \\n\n", "\t1\n", "p"]);
+  expect(files.slice(0, 2).map((file) => lstatSync(file).mode & 0o777)).toEqual([0o755, 0o644]);
+  await expect(built({ Dockerfile: lines.join("\r\n") })).rejects.toThrow("CRLF line endings");
+});
+
 test.skipIf(lacks("root"))("a cluster's data directory is left out of COPY, whatever its name", async () => {
   const cluster = JSON.stringify({ format: 1, id: "0123abcd", runDir: "/run/kubun/0123abcd" });
   const files = {

@@ -15,12 +15,14 @@ import { type CopyOptions, copySource, type Source, sourcesOf } from "./copy.ts"
 import {
   type Dockerfile,
   DockerfileError,
+  type Heredoc,
   type Instruction,
   nameAndValue,
   parseDockerfile,
   Unsupported,
   WHITESPACE,
 } from "./dockerfile.ts";
+import { heredocSource, isHeredocWord } from "./heredoc.ts";
 import { ImageRoot, noFiles, type Owner, rootOwner } from "./image-root.ts";
 import { type BuiltLayer, writeLayer } from "./layer.ts";
 import { ownerOf } from "./owner.ts";
@@ -53,6 +55,7 @@ export const isUnsupported = (error: unknown): error is DockerfileError =>
 class Build {
   readonly #options: BuildOptions;
   readonly #workDir: string;
+  readonly #dockerfile: string | undefined;
   readonly #context: BuildContext;
   readonly #buildArgs: BuildArgs;
   #base: BaseImage = { config: { architecture, os: "linux", rootfs: { type: "layers", diff_ids: [] } }, layers: [] };
@@ -72,6 +75,7 @@ class Build {
   constructor(options: BuildOptions, workDir: string, dockerfile: string | undefined) {
     this.#options = options;
     this.#workDir = workDir;
+    this.#dockerfile = dockerfile;
     this.#context = options.context ?? new BuildContext(options.dir, dockerfile);
     this.#buildArgs = options.buildArgs ?? new Map();
     this.#variables = predefinedArguments(this.#buildArgs);
@@ -226,8 +230,9 @@ class Build {
   }
 
   async #copy(i: Instruction): Promise<void> {
-    const list = this.#words(i);
-    if (list.length < 2) throw new Error(`${i.name} requires at least two arguments`);
+    const paths = i.hasHeredoc ? i.rawArgs.split(WHITESPACE).filter((word) => !isHeredocWord(word)) : undefined;
+    const list = paths?.map((word) => this.#expand(word)) ?? this.#words(i);
+    if (list.length + i.heredocs.length < 2) throw new Error(`${i.name} requires at least two arguments`);
     const raw = list.pop()!;
     if (list.some((source) => /^[a-z]+:\/\/|^[\w-]+@[\w.-]+:/.test(source)))
       throw new Unsupported(`${i.name} of ${list.join(" ")} is not supported: only files in the build context are`);
@@ -242,6 +247,15 @@ class Build {
       makeScratchDir: i.name === "ADD" ? () => mkdtempSync(join(this.#workDir, "add-")) : undefined,
     };
     for (const source of list.flatMap((pattern) => this.#sources(i, pattern))) await copySource(this.#root, this.#context, source, copy);
+    // BuildKit also copies here-documents after the files of the context.
+    for (const heredoc of i.heredocs) await copySource(this.#root, this.#context, this.#heredocSource(heredoc), copy);
+  }
+
+  #heredocSource(heredoc: Heredoc): Source {
+    // Docker keeps carriage returns in the file, but reading the Dockerfile has removed them.
+    if (readFileSync(this.#dockerfile!).includes("\r"))
+      throw new Unsupported("here-documents are not supported in a file with CRLF line endings");
+    return heredocSource(heredoc, this.#variables, mkdtempSync(join(this.#workDir, "heredoc-")));
   }
 
   #sources(i: Instruction, pattern: string): Source[] {

@@ -8,6 +8,14 @@ export interface InstructionFlag {
   text: string;
 }
 
+export interface Heredoc {
+  delimiter: string;
+  /** The content, without the tabs that "<<-" strips. */
+  text: string;
+  /** Whether the delimiter has quotes, which turn off the expansion of variables. */
+  isQuoted: boolean;
+}
+
 export interface Instruction {
   /** The keyword, in upper case. */
   name: string;
@@ -22,6 +30,8 @@ export interface Instruction {
   /** The arguments, if they are written as a JSON list. */
   json: unknown[] | undefined;
   hasHeredoc: boolean;
+  /** The here-documents that have a closing delimiter. */
+  heredocs: Heredoc[];
 }
 
 export interface Dockerfile {
@@ -76,8 +86,8 @@ export function parseDockerfile(text: string): Dockerfile {
       continues = continued.test(next);
     }
     const parts = split(joined.trim());
-    const { hasHeredoc, end } = skipHeredocs(parts, lines, at);
-    instructions.push({ ...parts, line, lastLine: at + 1, hasHeredoc });
+    const { end, ...documents } = readHeredocs(parts, lines, at);
+    instructions.push({ ...parts, line, lastLine: at + 1, ...documents });
     at = end;
   }
   return { lines, directives, instructions };
@@ -110,18 +120,27 @@ function jsonList(text: string): unknown[] | undefined {
   }
 }
 
-/** `end` is the index of the last line of the here-documents that follow the line at `at`. */
-function skipHeredocs({ name, rawArgs, json }: Parts, lines: readonly string[], at: number): { hasHeredoc: boolean; end: number } {
-  const found = { hasHeredoc: false, end: at };
+interface FoundHeredocs extends Pick<Instruction, "hasHeredoc" | "heredocs"> {
+  /** The index of their last line. */
+  end: number;
+}
+
+/** Reads the here-documents that follow the line at `at`. */
+function readHeredocs({ name, rawArgs, json }: Parts, lines: readonly string[], at: number): FoundHeredocs {
+  const found: FoundHeredocs = { hasHeredoc: false, heredocs: [], end: at };
   if (!/^(ADD|COPY|RUN|ONBUILD)$/.test(name) || json !== undefined) return found;
   for (const word of rawArgs.match(SHELL_WORD) ?? []) {
     const [, stripsTabs, space, quoted] = /^\d*<<(-?)(\s*)([^<]+)$/.exec(word) ?? [];
     if (quoted === undefined) continue;
     const delimiter = quoted.replace(/["'\\]/g, "");
-    const end = lines.findIndex((line, i) => i > found.end && (stripsTabs ? line.replace(/^\t+/, "") : line) === delimiter);
+    const stripped = (line: string): string => (stripsTabs ? line.replace(/^\t+/, "") : line);
+    const end = lines.findIndex((line, i) => i > found.end && stripped(line) === delimiter);
     // Without a closing delimiter, "<<" is a shift, as in "1 << 2".
     found.hasHeredoc ||= end >= 0 || space === "";
-    found.end = Math.max(found.end, end);
+    if (end < 0) continue;
+    const content = lines.slice(found.end + 1, end).map((line) => `${stripped(line)}\n`);
+    found.heredocs.push({ delimiter, text: content.join(""), isQuoted: /["']/.test(quoted) });
+    found.end = end;
   }
   return found;
 }

@@ -1,6 +1,7 @@
 // Checks from a Dockerfile's text whether the built-in builder supports it.
 import type { BuildArgs } from "./arguments.ts";
 import { type Dockerfile, DockerfileError, type Instruction, nameAndValue, Unsupported, usesCustomFrontend } from "./dockerfile.ts";
+import { hasSimpleHeredocs } from "./heredoc.ts";
 import { quotedWords } from "./words.ts";
 
 /** Instructions that are left to another builder, and why. */
@@ -22,7 +23,7 @@ function isAmbiguousArg({ rawArgs }: Instruction): boolean {
 }
 
 function unsupportedReason(i: Instruction, isFirstFrom: boolean): string | undefined {
-  if (i.hasHeredoc) return "here-documents are not supported";
+  if (i.hasHeredoc && !hasSimpleHeredocs(i)) return "here-documents are not supported, except as in COPY <<EOF /file, up to a line EOF";
   if (Object.hasOwn(unsupportedInstructions, i.name)) return unsupportedInstructions[i.name];
   if (i.name === "FROM" && !isFirstFrom) return "more than one FROM is not supported";
   if (i.name === "ARG" && isAmbiguousArg(i)) return "this ARG is not supported: declare each argument on a line of its own";

@@ -12,9 +12,11 @@ export const quotedWords = (text: string): string[] => text.match(/(?:\\.?|'[^']
 class Expansion {
   readonly #text: string;
   readonly #variables: Variables;
+  readonly #keepsQuotes: boolean;
   #at = 0;
 
-  constructor(text: string, variables: Variables) {
+  constructor(text: string, variables: Variables, keepsQuotes = false) {
+    this.#keepsQuotes = keepsQuotes;
     this.#text = text;
     this.#variables = variables;
   }
@@ -25,8 +27,8 @@ class Expansion {
     while (this.#at < this.#text.length) {
       const c = this.#text[this.#at++]!;
       if (c === end) return out;
-      if (c === "'") out += this.#single();
-      else if (c === '"') out += this.#double();
+      if (c === "'" && !this.#keepsQuotes) out += this.#single();
+      else if (c === '"' && !this.#keepsQuotes) out += this.#double();
       else if (c === "\\") out += this.#text[this.#at++] ?? "";
       else if (c === "$") out += this.#variable();
       else out += c;
@@ -80,6 +82,9 @@ class Expansion {
 
 /** Removes quotes from a word and substitutes variables. @throws Error for invalid syntax. */
 export const expand = (word: string, variables: Variables): string => new Expansion(word, variables).run();
+
+/** Substitutes variables in a here-document, where quotes are ordinary characters. @throws Error for invalid syntax. */
+export const expandDocument = (text: string, variables: Variables): string => new Expansion(text, variables, true).run();
 
 /** Parses the arguments of ENV or LABEL: NAME=value pairs, or the legacy "NAME value" form, whose value is the rest of the line. */
 export function parseKeyValuePairs(instruction: string, text: string, variables: Variables): [string, string][] {
