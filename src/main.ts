@@ -1,4 +1,5 @@
 // The entry: `kubun <command>`.
+import { resolve } from "node:path";
 import { isExecutable } from "./platform/program.ts";
 import { restartWithEngineOptions, shortLivedEngineOptions } from "./platform/runtime/engine-options.ts";
 import { deferJit } from "./platform/runtime/jit.ts";
@@ -11,6 +12,9 @@ if (isExecutable && process.execPath.endsWith("/bun"))
 // envtest's etcd also runs the API server. This comes before the imports below, which a restart would repeat.
 if (isExecutable && process.env.KUBUN_ENVTEST && process.argv[2] === "etcd" && process.argv[3] !== "--help")
   restartWithEngineOptions(shortLivedEngineOptions);
+
+// A cluster's processes run in another working directory.
+if (process.env.KUBUN_HOME) process.env.KUBUN_HOME = resolve(process.env.KUBUN_HOME);
 
 deferJit();
 const [{ main }, { normalizedProcessArgs }] = await Promise.all([import("./cmd/main.ts"), import("./cmd/names.ts")]);

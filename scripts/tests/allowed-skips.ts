@@ -23,6 +23,7 @@ export const allowedSkips: readonly AllowedSkip[] = [
   { file: "src/client/etcd-grpc.test.ts", name: "missed events were compacted", reason: "needs an etcd as old as Debian 12's" },
   { file: "src/provisioner/provisioner.test.ts", name: "can't hold a volume", reason: "needs a disk without project quotas" },
   { file: "src/playground/", name: "in test:all", reason: "starts further clusters in browsers; test:all runs it" },
+  { file: "test/e2e/shared-layers.test.ts", name: "in test:all", reason: "starts two more clusters; test:all runs it" },
   { file: "src/calico/truth-table.system.test.ts", reason: "needs upstream's Felix, which no package registry has" },
   { file: "src/calico/upstream.system.test.ts", reason: "needs upstream's Felix and calicoctl, which no package registry has" },
   { file: "test/e2e/flannel.test.ts", name: "pods of both reach each other", reason: FLANNELD },

@@ -77,8 +77,10 @@ export class Sandbox implements AsyncDisposable {
       "mount -t sysfs sysfs /sys",
       "mount -t securityfs securityfs /sys/kernel/security 2>/dev/null || true",
     ];
+    // Root's layer cache, for the tests that unset KUBUN_HOME.
+    const cache = ["mkdir -p /var/cache/kubun", "mount -t tmpfs -o mode=755 tmpfs /var/cache/kubun"];
     // The shell stays as PID 1, which reaps orphans.
-    const mounts = ["set -e", ...network, ...sysfs, ...mountCgroups(), '"$@" || exit'].join("\n");
+    const mounts = ["set -e", ...network, ...sysfs, ...cache, ...mountCgroups(), '"$@" || exit'].join("\n");
     // Only the child enters the cgroups, so that on v2 it can leave the namespace's root empty.
     const enter = ["set -e", ...this.#dirs.map((dir) => `echo 0 >${dir}/cgroup.procs`), 'exec unshare --cgroup sh -c "$0" sh "$@"'].join(
       "\n",

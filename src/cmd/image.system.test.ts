@@ -5,8 +5,10 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { chmodSync, copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { digestOf } from "../api/rules/image-manifest.ts";
 import { removeCgroup } from "../platform/linux/cgroup.ts";
 import { run } from "../platform/process.ts";
+import { readArchive } from "../runtime/images/archive.ts";
 import { TestHost } from "../runtime/testing/host.ts";
 import { logOf, runPod, startContainer, waitForExit } from "../runtime/testing/pods.ts";
 import { executable } from "../testing/executable.ts";
@@ -296,6 +298,21 @@ ${sudo("image load absent --from docker")}`);
     ]);
   }, 300_000);
 
+  test("load saves only an image that a node lacks, and keeps a digest in the name", async () => {
+    await script("mkdir -p kept own-bin; kubun image build kept -t kept:1 -o kept.tar");
+    const [saved] = await readArchive(join(dir, "kept.tar"), join(dir, "kept-files"), []);
+    const docker = `#!/bin/sh
+case $1 in
+  image) echo '[{"Id": "${digestOf(saved!.image.configBytes!)}"}]' ;;
+  save) echo "$*" >>${dir}/saves; cat ${dir}/kept.tar ;;
+esac`;
+    writeFileSync(join(dir, "own-bin/docker"), docker, { mode: 0o755 });
+    const names = ["x.test/kept:1", `x.test/kept@sha256:${"1".repeat(64)}`];
+    const { stdout, stderr } = await script(`PATH=$PWD/own-bin:$PATH; kubun image load --from docker ${[...names, ...names].join(" ")}`);
+    expect(stdout, stderr).toBe(`${names.join("\n")}\n`.repeat(2));
+    expect(readFileSync(join(dir, "saves"), "utf8")).toBe(names.map((name) => `save ${name}\n`).join(""));
+  });
+
   test("works on the store itself while the cluster is down", async () => {
     const data = dataDir(join(dir, "down"), host, "embedded", "/run/kubun/none.sock");
     const root = join(dir, "rootfs2");
@@ -317,7 +334,6 @@ ${sudo("image load absent --from docker")}`);
     [["build", ".", "-t", "a", "-o", "type=local,dest=out"], "the only output is an image archive"],
     [["build", ".", "-t", "a", "--platform", "linux/amd64,linux/arm64"], "must be one platform"],
     [["build", "-", "-t", "a"], "the context must be a directory"],
-    [["load", `a@sha256:${"0".repeat(64)}`], "load it by a tag"],
     [["import", "/no/such/file"], "/no/such/file: no such file"],
     [["load"], "expected the names of the images to load"],
     [["fly"], 'unknown command "image fly"'],

@@ -1,6 +1,7 @@
 // `kubun kubelet`: kubelet with upstream's flags.
 
 import { readFileSync } from "node:fs";
+import { homedir } from "node:os";
 import { join } from "node:path";
 import { settingsOf } from "../api/options/settings.ts";
 import { nodeNameOf } from "../api/rules/node-name.ts";
@@ -14,6 +15,7 @@ import { delegateCgroupRoot } from "../cluster/machine/cgroup-root.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
 import { ClientCertificate, type ClientCertificateOptions } from "../kubelet/certificates/client-certificate.ts";
 import { ServingCertificate } from "../kubelet/certificates/serving-certificate.ts";
+import { dockerConfigFiles } from "../kubelet/images/docker-config.ts";
 import type { RemoveAllOptions } from "../kubelet/mod.ts";
 import { kubeletOptions } from "../kubelet/settings.ts";
 import { setDefaultUmask } from "../platform/files.ts";
@@ -134,6 +136,7 @@ export default componentCommand({
       transport,
       nodeName,
       credentialProviders,
+      dockerConfigFiles: dockerConfigFiles(settings.rootDir, homedir()),
       podLogsDir: o["pod-logs-dir"],
       containerLogsDir: CONTAINER_LOGS_DIR,
       serving: {

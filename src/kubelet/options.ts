@@ -2,7 +2,8 @@ import type * as coreV1 from "../api/gen/core/v1.ts";
 import type { FlagValues } from "../api/options/settings.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { Clock } from "../platform/time/clock.ts";
-import type { NodeCredentialSource, PullWrapper } from "./images/manager.ts";
+import type { NodeCredentialSource } from "./images/credentials.ts";
+import type { PullWrapper } from "./images/manager.ts";
 import type { NodePaths } from "./model/node-paths.ts";
 import type { DnsRelay } from "./pod/dns.ts";
 import type { ComponentLogs } from "./server/logs.ts";
@@ -17,6 +18,8 @@ export interface KubeletOptions extends Partial<Omit<KubeletSettings, RequiredSe
   /** The flag values that /flagz shows. Defaults to the kubelet's settings. */
   flags?: FlagValues;
   credentialProviders?: NodeCredentialSource;
+  /** Docker configuration files, of which the first valid one has the node's registry logins. Defaults to those in `rootDir`. */
+  dockerConfigFiles?: readonly string[];
   aroundPull?: PullWrapper;
   /** Answers POST /images/METHOD of the kubelet's API, which takes and returns JSON. Without it there is no such endpoint. */
   handleImageRequest?: (method: string, args: unknown) => Promise<object>;

@@ -23,6 +23,8 @@ import { logDirectories } from "./container-log-links.ts";
 import type { Cri } from "./cri/client.ts";
 import type { Pleg } from "./cri/pleg.ts";
 import { deviceHealth } from "./device-health.ts";
+import { nodeCredentials } from "./images/credentials.ts";
+import { dockerConfigFiles } from "./images/docker-config.ts";
 import { ImageManager } from "./images/manager.ts";
 import { IMAGE_MANAGER_DIR, PullRecords } from "./images/pull-records.ts";
 import type { CgroupDriver } from "./model/cgroup-names.ts";
@@ -125,7 +127,13 @@ export function podContext(o: KubeletOptions & KubeletSettings, deps: PodContext
     transport: o.transport,
     onSandboxNetworkReady: o.onSandboxNetworkReady ?? (async () => {}),
     log,
-    images: new ImageManager(cri, new PullRecords(join(o.rootDir, IMAGE_MANAGER_DIR), o), o.credentialProviders, o.aroundPull, clock),
+    images: new ImageManager(
+      cri,
+      new PullRecords(join(o.rootDir, IMAGE_MANAGER_DIR), o),
+      nodeCredentials(o.dockerConfigFiles ?? dockerConfigFiles(o.rootDir), o.credentialProviders),
+      o.aroundPull,
+      clock,
+    ),
     volumes: new VolumeManager({
       rootDir: o.rootDir,
       paths: o.paths,

@@ -22,6 +22,7 @@ import { imageService } from "./cri/image-service.ts";
 import { importService } from "./cri/import-service.ts";
 import { runtimeService } from "./cri/runtime-service.ts";
 import { ensureBunImage } from "./images/bun.ts";
+import type { SharingOptions } from "./images/sharing.ts";
 import { ImageStore } from "./images/store.ts";
 import { errorMessage } from "./model/errors.ts";
 import { EventStream } from "./model/events.ts";
@@ -46,6 +47,8 @@ export interface EmbeddedRuntimeOptions extends layout.RuntimePaths {
   hostPathOf?: HostPathOf;
   /** The path at which the host's root file system is visible, if this node runs with a separate root directory. */
   machineRoot?: string | undefined;
+  /** Where the node finds layers that it need not download. */
+  sharing?: Omit<SharingOptions, "machineRoot">;
   /** The default parent cgroup of pods. */
   cgroupParent: string;
   /** Path of runc or crun; found on PATH if absent. */
@@ -125,7 +128,7 @@ export class EmbeddedRuntime implements Component {
     const o = this.#options;
     const log = logger("cri-runtime");
     const events = new EventStream();
-    const images = new ImageStore(layout.images(o));
+    const images = new ImageStore(layout.images(o), { ...o.sharing, machineRoot: o.machineRoot });
     const sandboxes = new Sandboxes({ ...o, oci, events, log });
     const containers = new Containers({ ...o, oci, images, sandboxes, events, log });
     const streaming = new StreamingServer(log);

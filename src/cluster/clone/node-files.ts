@@ -52,7 +52,7 @@ async function shareStore(from: string, to: string, store: string): Promise<stri
   const includes = (path: string): boolean => {
     if (!path.startsWith(`${store}/`)) return `${store}/`.startsWith(`${path}/`);
     const [top, layer, file] = path.slice(store.length + 1).split("/", 3);
-    return top === "blobs" || (top === "layers" && (layer === undefined || layers.has(layer)) && file !== "unsynced");
+    return top === "blobs" || (top === "layers" && (layer === undefined || layers.has(layer)) && file !== "unsynced" && file !== "synced");
   };
   copyTree(from, to, includes);
   for (const [layer, inodeBeforeCopy] of layers) {

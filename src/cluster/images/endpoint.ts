@@ -50,7 +50,7 @@ function imageCalls(runtimeSocket: string, uploadsDir: string): ImageCalls {
     remove: (name) => onNode((images) => images.remove(name)),
     unused: () => onNode((images) => images.unused()),
     prune: () => onNode((images) => images.prune()),
-    pull: (name) => onNode((images) => images.pull(name)),
+    pull: (name, login) => onNode((images) => images.pull(name, login)),
     transfers: () => onNode((images) => images.transfers()),
   };
 }

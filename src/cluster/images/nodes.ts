@@ -1,11 +1,14 @@
 // Applies image operations to several nodes at once.
 
-import type { ImageTarget, ListedImage, NodeImages } from "../../runtime/targets/target.ts";
+import { parseReference, repository } from "../../api/rules/image-reference.ts";
+import type { ImageTarget, ListedImage, Login, NodeImages } from "../../runtime/targets/target.ts";
 import { copyImage } from "./copy.ts";
 
 export interface ClusterImages extends ImageTarget {
   /** Pulls an image on the first node, and where possible on the others. Resolves to whether all nodes now have the same image. */
   pullBase(name: string): Promise<boolean>;
+  /** Whether every node has this image under this name. `id` is the digest of its config, or of its manifest or index. */
+  hasImage(name: string, id: string): Promise<boolean>;
   /** Removes the tagged images that no container on any node uses, and returns their IDs. */
   removeUnused(): Promise<string[]>;
 }
@@ -14,17 +17,17 @@ export interface ClusterImages extends ImageTarget {
 export function combineNodes(first: ImageTarget, others: readonly NodeImages[]): ClusterImages {
   const onAllNodes = <T>(call: (node: NodeImages) => Promise<T>) => Promise.all([first, ...others].map(call));
   /** Throws if the first node cannot pull the image. Returns the other nodes on which the pull failed. */
-  async function pullWherePossible(name: string): Promise<NodeImages[]> {
-    const [, results] = await Promise.all([first.pull(name), Promise.allSettled(others.map((node) => node.pull(name)))]);
+  async function pullWherePossible(name: string, login?: Login): Promise<NodeImages[]> {
+    const [, results] = await Promise.all([first.pull(name, login), Promise.allSettled(others.map((node) => node.pull(name, login)))]);
     return others.filter((_, i) => results[i]!.status === "rejected");
   }
   return {
     import: async (file, names) => (await onAllNodes((node) => node.import(file, names)))[0]!,
     remove: async (name) => (await onAllNodes((node) => node.remove(name))).includes(true),
     prune: async () => [...new Set((await onAllNodes((node) => node.prune())).flat())],
-    async pull(name) {
+    async pull(name, login) {
       // Copy the image to nodes that cannot pull it, such as those whose localhost is not the machine's.
-      await copyImage(name, first, await pullWherePossible(name));
+      await copyImage(name, first, await pullWherePossible(name, login));
     },
     transfers: async () => (await onAllNodes((node) => node.transfers())).flat(),
     unused: () => first.unused(),
@@ -36,6 +39,14 @@ export function combineNodes(first: ImageTarget, others: readonly NodeImages[]):
       await pullWherePossible(name);
       const ids = await onAllNodes(async (node) => (await node.find(name))?.id);
       return ids.every((id) => id === ids[0]);
+    },
+    async hasImage(name, id) {
+      const byDigest = `${repository(parseReference(name))}@${id}`;
+      const results = await onAllNodes(async (node) => {
+        const found = await node.find(name);
+        return found !== undefined && (found.id === id || found.id === (await node.find(byDigest))?.id);
+      });
+      return results.every(Boolean);
     },
     async removeUnused() {
       const nodes = await onAllNodes(async (node) => ({ node, images: await node.list(), unused: await node.unused() }));

@@ -43,7 +43,7 @@ export function remoteImages(api: HttpTransport, nodeName: string): NodeImages {
     remove: (name) => call("remove", name),
     unused: () => call("unused"),
     prune: () => call("prune"),
-    pull: (name) => call("pull", name),
+    pull: (name, login) => (login === undefined ? call("pull", name) : call("pull", name, login)),
     transfers: () => call("transfers"),
     [Symbol.asyncDispose]: async () => {},
   };

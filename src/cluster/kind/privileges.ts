@@ -12,7 +12,7 @@ import { specFromValues } from "../model/spec-values.ts";
 import { isRoot } from "../model/user.ts";
 
 /** The variables that a cluster reads, and that sudo would remove. */
-const PRESERVED = /^(KUBECONFIG|KUBUN_(HOME|DEBUG)|SSL_CERT_(FILE|DIR)|(HTTPS?|NO)_PROXY|(https?|no)_proxy)$/;
+const PRESERVED = /^(KUBECONFIG|KUBUN_(HOME|DEBUG|IMAGE_CACHE_SIZE)|SSL_CERT_(FILE|DIR)|(HTTPS?|NO)_PROXY|(https?|no)_proxy)$/;
 
 /** Why this user cannot run the cluster without root, as lines. Empty if it can. */
 export function whyNotRootless(values: SpecValues): string {

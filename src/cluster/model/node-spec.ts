@@ -66,6 +66,10 @@ export const nodeFlags = {
     ),
     flag: "node-taint",
   }),
+  dockerConfig: machineSetting("nodes.dockerConfig", "restart", {
+    ...optionalText("FILE", "Docker config.json whose registry logins every pod on this machine's nodes may use"),
+    isPath: true,
+  }),
   kubeletArgs: clusterSetting("kubelet.args", "restart", componentArgsOption("kubelet", "the kubelet", "max-pods=250")),
   proxyArgs: clusterSetting("proxy.args", "restart", componentArgsOption("proxy", "kube-proxy", "metrics-bind-address=0.0.0.0:10249")),
 };

@@ -1,6 +1,7 @@
 // The host of a node: the first machine, a machine that joined, or a network namespace.
 
 import { openSync, writeFileSync } from "node:fs";
+import { resolve } from "node:path";
 import type { PodNetwork, Uplink } from "../../network/pod-network.ts";
 import type { Component } from "../../platform/component.ts";
 import { unshareHostname } from "../../platform/linux/netns.ts";
@@ -43,6 +44,8 @@ export interface Host extends NodeHome {
   readonly forwarderSocket?: string;
   /** For an isolated node: where it finds the machine's root directory. */
   readonly machineRoot?: string;
+  /** The Docker configuration file of --docker-config. */
+  readonly dockerConfig?: string | undefined;
   /** Sets a kernel setting, by its path below /proc/sys, so that `down` can restore it. */
   setSysctl(key: string, value: string): void;
   /** Prepares the host for the node's pods. Idempotent. Returns components, not yet started, that keep the host prepared. */
@@ -55,6 +58,7 @@ export const hostBase = (dir: DataDir, cluster: ClusterFile, index: number) => (
   id: cluster.id,
   dataDir: dir.path,
   owner: cluster.owner,
+  dockerConfig: cluster.dockerConfig && resolve(dir.path, cluster.dockerConfig),
   mtu: cluster.linkMtu ?? DEFAULT_MTU,
   ...(cluster.isolateNodes && { forwarderSocket: forwarderSocket(cluster.runDir), machineRoot: rootOfNamespaces(cluster) }),
 });

@@ -1,7 +1,9 @@
 // The kubelet's hooks for pulling the cluster's images.
 
 import { parseReference } from "../../api/rules/image-reference.ts";
+import { dockerConfigFiles } from "../../kubelet/images/docker-config.ts";
 import type { KubeletOptions } from "../../kubelet/mod.ts";
+import { resolveInside } from "../../runtime/images/layer.ts";
 import type { NodeCredentials } from "./credentials.ts";
 import type { Host } from "./host.ts";
 import {
@@ -11,6 +13,7 @@ import {
   routeToClusterRegistry,
   routeToMachine,
 } from "./localhost-registries.ts";
+import { kubeletDir } from "./paths.ts";
 import type { NodeRuntime } from "./runtime.ts";
 
 const BUILTIN_DOMAIN = "kubun.dev";
@@ -21,14 +24,22 @@ function routeOf(credentials: NodeCredentials, { forwarderSocket, machineNetns }
   return machineNetns ? routeToMachine(machineNetns) : routeToClusterRegistry(credentials, firstNode);
 }
 
+/** Only an isolated node has a home directory of its own. On any other it is the user's, whose logins pods get only on request. */
+function loginFilesOf(host: Host): string[] {
+  const { dockerConfig, machineRoot } = host;
+  const usual = dockerConfigFiles(kubeletDir(host), machineRoot === undefined ? undefined : "/root");
+  return dockerConfig === undefined ? usual : [resolveInside(machineRoot ?? "", dockerConfig), ...usual];
+}
+
 export function imageHooks(
   credentials: NodeCredentials,
   host: Host,
   firstNode: string,
   { kind, endpoint: runtimeSocket }: NodeRuntime,
-): Pick<KubeletOptions, "aroundPull" | "handleImageRequest"> {
+): Pick<KubeletOptions, "dockerConfigFiles" | "aroundPull" | "handleImageRequest"> {
   let registries: LocalhostRegistries | undefined;
   return {
+    dockerConfigFiles: loginFilesOf(host),
     async aroundPull(image, pull) {
       const { domain } = parseReference(image);
       // Only the embedded runtime knows that these images are in no registry.

@@ -21,6 +21,7 @@ import { Proxy as KubeProxy } from "../../proxy/mod.ts";
 import { reconcileAttachments } from "../../runtime/cni/attachments.ts";
 import { hostPortPlugin } from "../../runtime/cni/hostport-plugin.ts";
 import { nodeAddons } from "../addons/table.ts";
+import { layerSharing } from "../images/layer-sharing.ts";
 import { KINDNET_LINKS } from "../kindnet/core.ts";
 import { usedCidrsWithin } from "../machine/claims.ts";
 import { applicableSysctls, forwardingSysctlsV4, forwardingSysctlsV6 } from "../machine/sysctls.ts";
@@ -130,13 +131,14 @@ async function startComponents(
   const cniConfDir = cniConfDirOf(host);
   const updateCniConfig = (uplink?: Uplink) => writeCniConfig(cniConfDir, [...network.plugins(uplink), ...ports]);
   if (isBuiltInNetwork && !network.daemon) updateCniConfig();
+  const sharing = layerSharing(host, host.machineRoot);
   const overrides = await componentOverrides(settings);
   const [{ Kubelet }, { Felix, failsafePortsFor, ownAddresses }, addons, runtime] = await Promise.all([
     import("../../kubelet/mod.ts"),
     import("../../calico/felix/mod.ts"),
     nodeAddons(cluster, { nodeName, address: host.address, dir: host.dir, transport: agent }),
     makeRuntime(
-      { ...host, clusterId: host.id, cniConfDir, runtime: settings.runtime, externalEndpoint: settings.runtimeEndpoint },
+      { ...host, clusterId: host.id, cniConfDir, runtime: settings.runtime, externalEndpoint: settings.runtimeEndpoint, sharing },
       network.inProcessPlugins,
       // The kubelet is created before the runtime starts, and so before any pod.
       (containerId) => kubelet.expectExit(containerId),

@@ -8,7 +8,7 @@ import type { InstalledPluginsOptions } from "../../runtime/cni/installed-plugin
 import { ensureMountPoint } from "../machine/mount-points.ts";
 import { cniConfDirOf, type NodeHome } from "../model/node-layout.ts";
 
-const kubeletDir = (home: NodeHome): string => join(home.dir, "kubelet");
+export const kubeletDir = (home: NodeHome): string => join(home.dir, "kubelet");
 const cniBinDir = (home: NodeHome): string => join(home.dir, "cni/bin");
 
 const mapping = (wellKnownPath: string, actual: string): PathMapping => ({ wellKnownPath, perNodePath: realPath(actual) });

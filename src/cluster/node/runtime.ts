@@ -7,6 +7,7 @@ import { selfCommand } from "../../platform/program.ts";
 import type { AttachmentSource } from "../../runtime/cni/attachments.ts";
 import { netnsDir as containerdNetnsDir } from "../../runtime/containerd/config.ts";
 import { cniShimDir } from "../../runtime/containerd/programs.ts";
+import type { SharingOptions } from "../../runtime/images/sharing.ts";
 import { netnsDir as embeddedNetnsDir } from "../../runtime/model/layout.ts";
 import { runtimeOptions } from "../../runtime/settings.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
@@ -59,6 +60,7 @@ export type RuntimeSpec = NodeHome & {
   runtime: RuntimeKind;
   externalEndpoint: string;
   machineRoot?: string;
+  sharing?: SharingOptions;
 };
 
 async function stopSandbox(endpoint: string, podSandboxId: string): Promise<void> {
@@ -111,6 +113,7 @@ export async function makeRuntime(
       ...paths,
       ...cni(netnsDir),
       cniPrograms,
+      sharing: spec.sharing,
       clusterId: spec.clusterId,
       cgroupParent: spec.cgroupRoot,
       machineRoot: spec.machineRoot,

@@ -1,4 +1,6 @@
 // `kubun image list`
+import { layerCacheSize } from "../../cluster/images/layer-cache.ts";
+import { layerCacheDir } from "../../cluster/images/layer-sharing.ts";
 import { listNodeImages } from "../../cluster/images/nodes.ts";
 import { formatMebibytes } from "../../platform/byte-size.ts";
 import { formatColumns } from "../../platform/text-table.ts";
@@ -36,6 +38,8 @@ export default command({
     // With a single node, the column that lists each image's nodes is omitted.
     const table = targets.size > 1 ? sorted : sorted.map((row) => row.slice(0, 3));
     process.stdout.write(`${formatColumns(table)}\n`);
+    const cached = layerCacheSize();
+    if (cached > 0) process.stderr.write(`layer cache: ${formatMebibytes(cached, 1)} in ${layerCacheDir()}\n`);
     // A runtime started by an older kubun release does not implement `transfers`.
     const transfers = await nodes.transfers().catch(() => []);
     for (const [name, imageTransfers] of Map.groupBy(transfers, (transfer) => transfer.name))

@@ -1,13 +1,13 @@
 // `kubun image load`
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { withDefaultTag } from "../../api/rules/image-reference.ts";
+import { normalizeReference, withDefaultTag } from "../../api/rules/image-reference.ts";
 import { type Engine, type EngineImage, enginePrograms, engines, inspectImage } from "../../cluster/images/builders/engines.ts";
 import { digestHex } from "../../runtime/images/oci.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { choice, command, UsageError } from "../model/flags.ts";
 import { checkedName } from "./names.ts";
-import { type ImportDestination, importAndPrint, spool } from "./progress.ts";
+import { type ImportDestination, importAndPrint, printName, spool } from "./progress.ts";
 import { scratchDirectory } from "./scratch.ts";
 import { openAllNodes } from "./targets.ts";
 
@@ -25,12 +25,10 @@ function namesFor(requestedName: string, { id, tags, program }: EngineImage): st
 export async function loadImages(
   names: readonly string[],
   sourceEngines: readonly Engine[],
-  { open, onImported }: ImportDestination,
+  { open, onImported = printName }: ImportDestination,
 ): Promise<void> {
   if (names.length === 0) throw new UsageError("expected the names of the images to load");
-  for (const name of names.filter((name) => !IMAGE_ID.test(name)))
-    if (checkedName(name, "NAME").includes("@"))
-      throw new UsageError(`a saved image loses its digest, so pods would not find ${name}: load it by a tag, or use 'kubun image pull'`);
+  for (const name of names.filter((name) => !IMAGE_ID.test(name))) checkedName(name, "NAME");
   const programs = enginePrograms(sourceEngines);
   if (programs.length === 0)
     throw new UsageError(`${sourceEngines.join(" or ")} must be installed; to load an archive, use 'kubun image import'`);
@@ -44,6 +42,10 @@ export async function loadImages(
       throw new Error(`cannot load ${name}:\n  ${image.problems.join("\n  ")}${hint}`);
     }
     const tags = namesFor(name, image);
+    if ((await Promise.all(tags.map((tag) => target.hasImage(tag, image.id)))).every(Boolean)) {
+      for (const tag of tags) onImported(normalizeReference(tag));
+      continue;
+    }
     await spool(`reading from ${image.program.name}`, image.program.stream("save", tags[0]!), archive);
     await importAndPrint(target, archive, tags, onImported);
   }

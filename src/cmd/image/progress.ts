@@ -1,6 +1,7 @@
 // The progress line of a pull or an import on a terminal.
 import { createWriteStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
+import type { ClusterImages } from "../../cluster/images/nodes.ts";
 import { formatMebibytes } from "../../platform/byte-size.ts";
 import { singleLine, unescapedOutput } from "../../platform/output.ts";
 import type { Transfer } from "../../runtime/images/transfers.ts";
@@ -60,12 +61,12 @@ export async function spool(what: string, source: AsyncIterable<Uint8Array>, fil
 
 /** Where images are imported to. The nodes are opened only once the arguments have been checked. */
 export interface ImportDestination {
-  open(): Promise<ImageTarget>;
+  open(): Promise<ClusterImages>;
   /** Reports an image, instead of printing its name. */
   onImported?: (name: string) => void;
 }
 
-const printName = (name: string): void => void process.stdout.write(`${name}\n`);
+export const printName = (name: string): void => void process.stdout.write(`${name}\n`);
 
 /** Imports an archive and prints the names of its images. */
 export async function importAndPrint(nodes: ImageTarget, file: string, names: readonly string[], print = printName): Promise<void> {

@@ -2,6 +2,7 @@
 
 import { Buildah } from "../../cluster/images/builders/buildah.ts";
 import { Docker } from "../../cluster/images/builders/docker.ts";
+import { clearLayerCache } from "../../cluster/images/layer-cache.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { bool, command } from "../model/flags.ts";
 import { openAllNodes } from "./targets.ts";
@@ -15,13 +16,20 @@ Images that were pulled by digest have no tag either. 'kubun image list' shows b
   examples: [
     ["kubun image prune", "Free the disk space of earlier builds, and print their IDs"],
     ["kubun image prune --all --build-cache", "Remove all that no container uses"],
+    ["kubun image prune --layer-cache", "Free the layers that are kept for later clusters"],
   ],
   flags: {
     ...clusterFlags,
     all: { ...bool(false, "also remove tagged images that no container on any node uses"), short: "a" },
     "build-cache": bool(false, "also delete the base images and layers that 'image build' keeps for this user"),
+    "layer-cache": bool(false, "empty this user's cache of pulled layers; without another flag, it needs no cluster and changes none"),
   },
   async run(values) {
+    if (values["layer-cache"]) {
+      await clearLayerCache();
+      const hasOtherFlags = values.all || values["build-cache"] || values.name || values["data-dir"];
+      if (!hasOtherFlags) return;
+    }
     if (values["build-cache"]) {
       await Buildah.clearCache();
       await Docker.clearCache();

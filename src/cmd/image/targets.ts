@@ -2,6 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { parseKubeconfig } from "../../client/kubeconfig.ts";
+import { layerSharing } from "../../cluster/images/layer-sharing.ts";
 import { type ClusterImages, combineNodes } from "../../cluster/images/nodes.ts";
 import type { RemoteNodes } from "../../cluster/images/other-machines.ts";
 import { adminKubeconfig } from "../../cluster/kubeconfig/admin.ts";
@@ -37,7 +38,7 @@ async function openNode(dir: DataDir, cluster: ClusterFile, home: NodeHome): Pro
     throw new UsageError(`${clusterTitle(dir)} is not running; start it with ${startRemedy(dir)}`);
   }
   setDefaultUmask();
-  return await localTarget(embeddedPaths(home).root);
+  return await localTarget(embeddedPaths(home).root, layerSharing(home));
 }
 
 export function openFirstNode(dir: DataDir, cluster: ClusterFile): Promise<ImageTarget> {

@@ -3,23 +3,15 @@
 import { hash } from "node:crypto";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { parseReference } from "../../api/rules/image-reference.ts";
+import { type AuthEntry, decodeAuth, parseRegistries, type Registries, readFirstDockerConfig } from "./docker-config.ts";
 import type { ImagePullSecret } from "./pull-records.ts";
-
-interface AuthEntry {
-  username?: string;
-  password?: string;
-  auth?: string;
-  identitytoken?: string;
-  registrytoken?: string;
-}
 
 /** The content of an image pull Secret. */
 export interface DockerConfig {
   uid: string;
   namespace: string;
   name: string;
-  /** By registry, with an optional path and glob: "*.example.com/team". */
-  registries: Record<string, AuthEntry>;
+  registries: Registries;
 }
 
 export interface Auth {
@@ -36,26 +28,28 @@ export interface Credential {
   secret?: ImagePullSecret;
 }
 
+/** Credentials of the node, which every pod on it may use. */
+export interface NodeCredentialSource {
+  credentialsFor(image: string): Promise<Credential[]>;
+}
+
+const secretFormats: Readonly<Record<string, { key: string; format: "config.json" | ".dockercfg" }>> = {
+  "kubernetes.io/dockerconfigjson": { key: ".dockerconfigjson", format: "config.json" },
+  "kubernetes.io/dockercfg": { key: ".dockercfg", format: ".dockercfg" },
+};
+
 /** Parses an image pull Secret. Throws an Error naming the Secret if it is malformed. */
 export function dockerConfig(secret: coreV1.Secret): DockerConfig | undefined {
-  const read = (key: string): unknown => {
-    const data = secret.data?.[key];
-    if (data === undefined) return undefined;
-    try {
-      return JSON.parse(Buffer.from(data, "base64").toString("utf8"));
-    } catch {
-      // The error has no cause, because the parser's message would quote the credentials.
-      throw new Error(`secret ${secret.metadata.namespace}/${secret.metadata.name}: ${key} is not JSON`);
-    }
-  };
-  const registries =
-    secret.type === "kubernetes.io/dockerconfigjson"
-      ? (read(".dockerconfigjson") as { auths?: DockerConfig["registries"] } | undefined)?.auths
-      : secret.type === "kubernetes.io/dockercfg"
-        ? (read(".dockercfg") as DockerConfig["registries"] | undefined)
-        : undefined;
+  const { key, format } = secretFormats[secret.type ?? ""] ?? {};
+  const data = key && secret.data?.[key];
+  if (data === undefined || format === undefined) return undefined;
   const { uid = "", namespace = "", name = "" } = secret.metadata;
-  return registries && { uid, namespace, name, registries };
+  try {
+    return { uid, namespace, name, registries: parseRegistries(Buffer.from(data, "base64").toString("utf8"), format) };
+  } catch (error) {
+    const { message } = error as Error;
+    throw new Error(`secret ${namespace}/${name}: ${key} is ${message === "not JSON" ? message : `invalid: ${message}`}`, { cause: error });
+  }
 }
 
 const hubNames = new Set(["docker.io", "index.docker.io", "registry-1.docker.io"]);
@@ -91,10 +85,10 @@ function hashOf({ username, password, identityToken, registryToken }: Auth): str
 }
 
 export function authOf(entry: AuthEntry): Auth {
-  const [user, ...rest] = entry.auth ? Buffer.from(entry.auth, "base64").toString("utf8").split(":") : [];
+  const { username = "", password = "" } = entry.auth ? decodeAuth(entry.auth) : entry;
   return {
-    username: entry.username ?? user ?? "",
-    password: entry.password ?? rest.join(":"),
+    username,
+    password,
     // Empty, as upstream: containerd parses it as a URL and ignores credentials for other hosts.
     serverAddress: "",
     identityToken: entry.identitytoken ?? "",
@@ -115,3 +109,21 @@ export function credentialsFor(image: string, configs: readonly DockerConfig[]):
   }
   return found.sort((a, b) => b.key.length - a.key.length).map((f) => f.credential);
 }
+
+/** Returns a node's credentials that match an image, the most specific first. */
+export function nodeCredentialsFor(image: string, all: readonly Registries[]): Credential[] {
+  const { domain, path } = parseReference(image);
+  return all
+    .flatMap((registries) => Object.entries(registries))
+    .filter(([pattern]) => registryPatternMatches(pattern, domain, path))
+    .sort(([a], [b]) => b.length - a.length)
+    .map(([, entry]) => ({ auth: authOf(entry) }));
+}
+
+/** The node's Docker configuration, and then its credential providers. Each pull reads the files again. */
+export const nodeCredentials = (dockerConfigFiles: readonly string[], providers?: NodeCredentialSource): NodeCredentialSource => ({
+  credentialsFor: async (image) => [
+    ...nodeCredentialsFor(image, [await readFirstDockerConfig(dockerConfigFiles)]),
+    ...((await providers?.credentialsFor(image)) ?? []),
+  ],
+});

@@ -10,7 +10,7 @@ import { imageNameError } from "../../pod/image-name.ts";
 import type { ImageUser } from "../../pod/non-root.ts";
 import { type Cri, formatRpcError } from "../cri/client.ts";
 import type { SandboxConfig } from "../model/runtime-config.ts";
-import { type Credential, credentialsFor, type DockerConfig } from "./credentials.ts";
+import { type Credential, credentialsFor, type DockerConfig, type NodeCredentialSource } from "./credentials.ts";
 import type { ImagePullSecret, PullRecords } from "./pull-records.ts";
 
 /** An error that keeps a container waiting. `reason` appears in the container's status. */
@@ -61,11 +61,6 @@ export const goDuration = (ms: number): string => formatDuration(Math.trunc(ms) 
 interface Pulled {
   ref: string;
   secret?: ImagePullSecret;
-}
-
-/** Credentials of the node, which every pod on it may use. */
-export interface NodeCredentialSource {
-  credentialsFor(image: string): Promise<Credential[]>;
 }
 
 /** Wraps an image pull, so that the node can set up what the pull needs, or supply the image itself. */

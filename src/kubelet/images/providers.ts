@@ -3,13 +3,12 @@ import { parseDuration } from "../../api/codec/time.ts";
 import { parseReference, repository } from "../../api/rules/image-reference.ts";
 import { logger } from "../../platform/log.ts";
 import { run } from "../../platform/process.ts";
-import { authOf, type Credential, type DockerConfig, registryPatternMatches } from "./credentials.ts";
+import { type Credential, nodeCredentialsFor, registryPatternMatches } from "./credentials.ts";
+import { type Registries, registriesOf } from "./docker-config.ts";
 import type { Provider } from "./provider-config.ts";
 
 /** Timeout of a plugin, in milliseconds. */
 const TIMEOUT = 60_000;
-
-type Registries = DockerConfig["registries"];
 
 interface ProviderResponse {
   kind?: string;
@@ -53,11 +52,7 @@ export class CredentialProviders {
     const responses = await Promise.all(
       this.#providers.filter((p) => p.matchImages.some(matchesImage)).map((p) => this.#lookUp(p, image, now)),
     );
-    return responses
-      .flatMap((registries) => Object.entries(registries))
-      .filter(([pattern]) => matchesImage(pattern))
-      .sort(([a], [b]) => b.length - a.length)
-      .map(([, entry]) => ({ auth: authOf(entry) }));
+    return nodeCredentialsFor(image, responses);
   }
 
   async #lookUp(provider: Provider, image: string, now: number): Promise<Registries> {
@@ -68,7 +63,7 @@ export class CredentialProviders {
     if (known) return known.registries;
     try {
       const { auth, cacheKeyType, cacheDuration } = await execPlugin(provider, repository(reference));
-      const registries = auth ?? {};
+      const registries = registriesOf(auth);
       const until = now + (cacheDuration ? parseDuration(cacheDuration) / 1e6 : provider.cacheDuration);
       this.#cache.set(keys[cacheKeyType], { registries, until });
       return registries;

@@ -38,7 +38,7 @@ async function seen(layers: readonly string[][], paths: readonly string[]): Prom
   for (const tar of tars) {
     const into = join(dir, `${n++}`);
     mkdirSync(into);
-    await unpackLayer(Readable.from([tar]), into, new MergedLayers(directories));
+    await unpackLayer(Readable.from([tar]), into, async () => new MergedLayers(directories));
     directories.unshift(into);
   }
   const tell = (image: ImageFiles) =>

@@ -3,15 +3,14 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { chmodSync, linkSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Readable } from "node:stream";
 import { gzipSync } from "node:zlib";
-import { digestOf } from "../../api/rules/image-manifest.ts";
 import { lacks } from "../../testing/needs.ts";
 import { importArchive } from "../images/archive.ts";
 import { bytesOf } from "../images/bytes.ts";
 import { MergedLayers } from "../images/merged-layers.ts";
 import { type ImageRecord, ImageStore } from "../images/store.ts";
 import { configOf } from "../testing/archives.ts";
+import { addTars } from "../testing/layers.ts";
 import { type RandomEntry, rawTar } from "../testing/random-layers.ts";
 import { filesOfDirs, filesOfTars } from "./base-files.ts";
 import { type BaseImage, buildImage } from "./build.ts";
@@ -71,13 +70,7 @@ describe.skipIf(lacks("root"))("an image with files", () => {
     ]);
     writeFileSync(join(context, "archive"), gzipSync(archive));
     const tars = copiedLayers.map(rawTar);
-    using hold = store.lease();
-    const ids = tars.map((tar) => digestOf(tar));
-    const layers = await store.addLayers(
-      ids,
-      tars.map((tar) => () => Readable.from([tar])),
-      hold,
-    );
+    const layers = await addTars(store, tars);
     base = store.add({ config: configOf(tars), names: ["base:1"], layers });
   });
   afterAll(() => rmSync(dir, { recursive: true, force: true }));

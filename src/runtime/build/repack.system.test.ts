@@ -28,7 +28,7 @@ async function described(tar: AsyncIterable<Uint8Array>): Promise<object[]> {
   const found: object[] = [];
   for await (const entry of tarEntries(tar)) {
     const bytes = Buffer.concat(await Array.fromAsync(entry.content(), (piece) => Buffer.from(piece.bytes)));
-    found.push({ ...entry, content: bytes.toString() });
+    found.push({ ...entry, offset: undefined, content: bytes.toString() });
   }
   return found;
 }

@@ -1,29 +1,18 @@
 // Imports image archives: an OCI layout or what `docker save` writes, as a
 // plain or compressed tar or, for a layout, as a directory.
-import {
-  closeSync,
-  createReadStream,
-  existsSync,
-  lstatSync,
-  mkdirSync,
-  openSync,
-  type ReadStream,
-  readFileSync,
-  statSync,
-  writeSync,
-} from "node:fs";
+import { lstatSync, statSync } from "node:fs";
 import { rm } from "node:fs/promises";
-import { dirname, join, posix } from "node:path";
 import { type Descriptor, digestOf, type Manifest } from "../../api/rules/image-manifest.ts";
 import { normalizeReference, parseReference } from "../../api/rules/image-reference.ts";
 import { errorMessage } from "../model/errors.ts";
-import { bytesOf } from "./bytes.ts";
-import { decompressed } from "./compression.ts";
-import { resolveInside } from "./layer.ts";
+import type { LayerSource } from "./add-layers.ts";
+import { type ArchiveFiles, type Extent, filesInDirectory, filesInTar, readExtent, unpackArchive } from "./archive-files.ts";
+import { compressionOfFile } from "./compression.ts";
+import type { LayerLease } from "./layer-store.ts";
 import { areStrings, digestHex, isIndex, isManifest, isSha256, MAX_CONFIG, MAX_INDEX_DEPTH, MAX_MANIFEST, parseConfig } from "./oci.ts";
 import { noMatchingPlatform, selectPlatformManifest } from "./platforms.ts";
-import type { ImageRecord, ImageStore, LayerLease, NewImage } from "./store.ts";
-import { type TarEntry, tarEntries } from "./tar-reader.ts";
+import type { ImageRecord, ImageStore, NewImage } from "./store.ts";
+import { runInThread } from "./threads.ts";
 
 interface DockerEntry {
   Config: string;
@@ -31,43 +20,16 @@ interface DockerEntry {
   Layers: string[];
 }
 
-/** Returns an entry's normalized path in the archive; "" for the root. */
-const nameIn = (name: string): string => posix.normalize(`/${bytesOf(name).toString()}`).replace(/^\/|\/$/g, "");
-
-async function writeFile(path: string, entry: TarEntry): Promise<void> {
-  mkdirSync(dirname(path), { recursive: true });
-  const fd = openSync(path, "w");
-  try {
-    for await (const { at, bytes } of entry.content())
-      for (let done = 0; done < bytes.length; ) done += writeSync(fd, bytes, done, bytes.length - done, at + done);
-  } finally {
-    closeSync(fd);
-  }
-}
-
-/** Extracts the archive's regular files. Links, which Docker's legacy layout uses, become aliases of their targets. */
-export async function unpackArchive(file: string, directory: string): Promise<Map<string, string>> {
-  const links = new Map<string, string>();
-  for await (const entry of tarEntries(await decompressed(createReadStream(file)))) {
-    const name = nameIn(entry.name);
-    if (entry.type === "file") await writeFile(join(directory, name), entry);
-    if (entry.type === "symlink") links.set(name, nameIn(join(dirname(name), bytesOf(entry.linkname).toString())));
-    if (entry.type === "link") links.set(name, nameIn(entry.linkname));
-  }
-  return links;
-}
-
 class Archive {
-  readonly #dir: string;
-  readonly #links: ReadonlyMap<string, string>;
+  /** Returns undefined if the archive lacks the file. */
+  readonly find: ArchiveFiles;
 
-  constructor(directory: string, links: ReadonlyMap<string, string>) {
-    this.#dir = directory;
-    this.#links = links;
+  constructor(files: ArchiveFiles) {
+    this.find = files;
   }
 
   has(name: string): boolean {
-    return existsSync(this.#path(name));
+    return this.find(name) !== undefined;
   }
 
   json(name: string): unknown {
@@ -87,28 +49,19 @@ class Archive {
     return bytes;
   }
 
-  /** Returns a layer's host path, or undefined if the archive lacks it. */
-  layer(name: string): string | undefined {
-    return this.has(name) ? this.#path(name) : undefined;
-  }
-
-  #path(name: string): string {
-    return resolveInside(this.#dir, this.#links.get(nameIn(name)) ?? name);
-  }
-
   #read(name: string, limit: number): Buffer {
-    const path = this.#path(name);
-    if (!existsSync(path) || !statSync(path).isFile()) throw new Error(`the archive has no ${name}`);
-    if (statSync(path).size > limit) throw new Error(`${name} in the archive is larger than ${limit >> 20} MiB`);
-    return readFileSync(path);
+    const extent = this.find(name);
+    if (extent === undefined) throw new Error(`the archive has no ${name}`);
+    if (extent.size > limit) throw new Error(`${name} in the archive is larger than ${limit >> 20} MiB`);
+    return readExtent(extent);
   }
 }
 
 /** An image of an archive before its layers are unpacked. */
-export interface ArchivedImage {
+export interface ArchivedImage<Layer = string> {
   image: NewImage;
-  /** The paths of the layer tars, base layer first. An entry is undefined if the archive lacks that layer. */
-  layers: (string | undefined)[];
+  /** The layer tars, base layer first; by default their paths. An entry is undefined if the archive lacks that layer. */
+  layers: (Layer | undefined)[];
 }
 
 const blobName = (digest: string) => `blobs/sha256/${digestHex(digest)}`;
@@ -124,16 +77,16 @@ function nameOf(descriptor: Descriptor): string | undefined {
 
 function toArchivedImage(
   configBytes: Buffer,
-  layers: (string | undefined)[],
+  layers: (Extent | undefined)[],
   names: readonly string[],
-  manifestBytes?: Buffer,
-): ArchivedImage {
+  manifests: Pick<NewImage, "manifestBytes" | "indexDigest"> = {},
+): ArchivedImage<Extent> {
   const config = parseConfig(configBytes);
   const count = config.rootfs.diff_ids.length;
   if (count !== layers.length) throw new Error(`an image in the archive has ${layers.length} layers, but its config lists ${count}`);
   if (names.length === 0) throw new Error("the image in the archive has no name; name it with -t");
   for (const name of names) parseReference(name);
-  return { image: { config, configBytes, manifestBytes, names }, layers };
+  return { image: { config, configBytes, ...manifests, names }, layers };
 }
 
 function resolveManifest(archive: Archive, descriptor: Descriptor, depth = 0): { manifest: Manifest; bytes: Buffer } {
@@ -156,7 +109,7 @@ function manifestsIn(archive: Archive): Descriptor[] {
 
 const namedManifests = (archive: Archive) => manifestsIn(archive).filter((m) => nameOf(m) !== undefined);
 
-function readOciLayout(archive: Archive, names: readonly string[]): ArchivedImage[] {
+function readOciLayout(archive: Archive, names: readonly string[]): ArchivedImage<Extent>[] {
   const all = manifestsIn(archive);
   // Unnamed entries may be metadata, such as attestations.
   const named = namedManifests(archive);
@@ -168,23 +121,24 @@ function readOciLayout(archive: Archive, names: readonly string[]): ArchivedImag
     const { manifest, bytes } = resolveManifest(archive, entry);
     const config = archive.bytes(blobName(manifest.config.digest), MAX_CONFIG, manifest.config.digest);
     const annotatedName = nameOf(entry);
-    const layers = manifest.layers.map((layer) => archive.layer(blobName(layer.digest)));
-    return toArchivedImage(config, layers, names.length > 0 || annotatedName === undefined ? names : [annotatedName], bytes);
+    const layers = manifest.layers.map((layer) => archive.find(blobName(layer.digest)));
+    const manifests = { manifestBytes: bytes, indexDigest: entry.digest === digestOf(bytes) ? undefined : entry.digest };
+    return toArchivedImage(config, layers, names.length > 0 || annotatedName === undefined ? names : [annotatedName], manifests);
   });
 }
 
-function readDockerArchive(archive: Archive, names: readonly string[]): ArchivedImage[] {
+function readDockerArchive(archive: Archive, names: readonly string[]): ArchivedImage<Extent>[] {
   const entries = archive.json("manifest.json");
   if (!Array.isArray(entries) || entries.length === 0) throw new Error("manifest.json in the archive lists no images");
   return (entries as DockerEntry[]).map((entry) => {
     if (typeof entry?.Config !== "string" || !areStrings(entry.Layers) || !areStrings(entry.RepoTags ?? []))
       throw new Error("manifest.json in the archive has an entry without a valid Config, Layers or RepoTags");
-    const layers = entry.Layers.map((layer) => archive.layer(layer));
+    const layers = entry.Layers.map((layer) => archive.find(layer));
     return toArchivedImage(archive.bytes(entry.Config, MAX_CONFIG), layers, names.length > 0 ? names : (entry.RepoTags ?? []));
   });
 }
 
-function readImages(archive: Archive, names: readonly string[]): ArchivedImage[] {
+function readImages(archive: Archive, names: readonly string[]): ArchivedImage<Extent>[] {
   const [isLayout, isDocker] = [archive.has("index.json"), archive.has("manifest.json")];
   if (!isLayout && !isDocker)
     throw new Error("it is neither an OCI layout nor a docker archive: it has no index.json and no manifest.json");
@@ -196,17 +150,34 @@ function readImages(archive: Archive, names: readonly string[]): ArchivedImage[]
   return images;
 }
 
-async function importAll(store: ImageStore, images: readonly ArchivedImage[], lease: LayerLease): Promise<ImageRecord[]> {
+/** A layer that is read in place. @param onProgress gets the number of bytes that are done */
+export function extentSource({ file, start, size }: Extent, onProgress: (bytes: number) => void): LayerSource {
+  return {
+    open: () => ({
+      file,
+      start,
+      async bytesAfter(offset) {
+        onProgress(offset);
+        return size - offset;
+      },
+      waitForEnd: async () => {},
+      [Symbol.asyncDispose]: async () => {},
+    }),
+    onShared: () => onProgress(size),
+  };
+}
+
+async function importAll(store: ImageStore, images: readonly ArchivedImage<Extent>[], lease: LayerLease): Promise<ImageRecord[]> {
   const ready: NewImage[] = [];
   for (const { image, layers } of images) {
-    const streams: ReadStream[] = [];
-    const open = layers.map((file, i) => (file === undefined ? undefined : () => (streams[i] = createReadStream(file))));
-    const total = store
-      .missingLayerIndexes(image.config.rootfs.diff_ids)
-      .reduce((bytes, i) => bytes + (layers[i] ? statSync(layers[i]).size : 0), 0);
-    const done = () => streams.reduce((bytes, stream) => bytes + stream.bytesRead, 0);
+    const diffIds = image.config.rootfs.diff_ids;
+    const progress = new Map<number, number>();
+    const sources = layers.map((extent, i) => extent && extentSource(extent, (bytes) => progress.set(i, bytes)));
+    const missing = store.missingLayerIndexes(diffIds);
+    const total = missing.reduce((bytes, i) => bytes + (layers[i]?.size ?? 0), 0);
+    const done = () => missing.reduce((bytes, i) => bytes + (progress.get(i) ?? 0), 0);
     using _tracked = store.transfers.track(() => ({ name: image.names[0]!, done: done(), total }));
-    ready.push({ ...image, layers: await store.addLayers(image.config.rootfs.diff_ids, open, lease) });
+    ready.push({ ...image, layers: await store.addLayers(diffIds, sources, lease) });
   }
   // Add the images last, so that a corrupt archive imports nothing.
   return ready.map((image) => ({ ...store.add(image), tags: image.names.map(normalizeReference) }));
@@ -217,8 +188,16 @@ async function importAll(store: ImageStore, images: readonly ArchivedImage[], le
  * @throws Error if the archive is invalid.
  */
 export async function readArchive(file: string, directory: string, names: readonly string[]): Promise<ArchivedImage[]> {
-  if (statSync(file).isDirectory()) return readImages(new Archive(file, new Map()), names);
-  return readImages(new Archive(directory, await unpackArchive(file, directory)), names);
+  const files = statSync(file).isDirectory() ? filesInDirectory(file) : filesInDirectory(directory, await unpackArchive(file, directory));
+  return readImages(new Archive(files), names).map(({ image, layers }) => ({ image, layers: layers.map((extent) => extent?.file) }));
+}
+
+/** Reads a plain tar in place, so that layers which the cluster has are never read. A compressed one is extracted to `directory`. */
+async function openArchive(file: string, directory: string): Promise<ArchiveFiles> {
+  const stats = statSync(file);
+  if (stats.isDirectory()) return filesInDirectory(file);
+  const inPlace = stats.isFile() && compressionOfFile(file) === undefined ? await filesInTar(file) : undefined;
+  return inPlace ?? filesInDirectory(directory, await runInThread("extract", { file, directory }));
 }
 
 /**
@@ -230,7 +209,7 @@ export async function importArchive(store: ImageStore, file: string, names: read
   const work = store.makeTempDir();
   const lease = store.lease();
   try {
-    return await importAll(store, await readArchive(file, work, names), lease);
+    return await importAll(store, readImages(new Archive(await openArchive(file, work)), names), lease);
   } catch (error) {
     throw new Error(`${file} can't be imported: ${errorMessage(error)}`, { cause: error });
   } finally {

@@ -109,7 +109,7 @@ export async function ensureBunImage(store: ImageStore, inUse: ReadonlySet<strin
   const present = store.find(name);
   if (present?.layers.includes(layer) && store.hasLayer(layer)) return present;
   using _lease = store.lease([layer]);
-  await store.buildLayer(layer, (diff) => writeRoot(machineRoot + realpathSync(diff), list));
+  await store.buildLayer(layer, (diff) => writeRoot(diff, list));
   if (present !== undefined) await store.remove(present.id, inUse);
   return store.add({ config: config(layer), names: [name], pinned: true });
 }

@@ -48,34 +48,38 @@ export function compressionOfFile(file: string | Buffer): string | undefined {
   return compressionOf(first)?.name;
 }
 
-/** Decompresses a stream if needed. @throws Error for an unsupported format. */
-export async function decompressed(source: Readable): Promise<Readable> {
-  const head: Buffer[] = [];
-  const rest = source[Symbol.asyncIterator]() as AsyncIterableIterator<Buffer>;
-  for (let length = 0; length < MAGIC_LENGTH; ) {
+/**
+ * Decompresses a stream if needed. The source may reuse a chunk's memory for the next; a plain stream's chunks are passed on as they are.
+ * @throws Error for an unsupported format.
+ */
+export async function decompressed(source: AsyncIterable<Buffer>): Promise<AsyncIterable<Buffer>> {
+  const rest = source[Symbol.asyncIterator]();
+  let first = Buffer.alloc(0);
+  while (first.length < MAGIC_LENGTH) {
     const { value, done } = await rest.next();
     if (done) break;
-    head.push(value);
-    length += value.length;
+    first = Buffer.concat([first, value]);
   }
-  const first = Buffer.concat(head);
   const compression = compressionOf(first);
   if (compression !== undefined && compression.create === undefined) {
-    source.destroy();
+    await rest.return?.();
     throw new Error(`${compression.name} compression is not supported: decompress the file, or compress it with gzip or zstd`);
   }
-  const whole = Readable.from(
-    (async function* () {
-      if (first.length > 0) yield first;
-      yield* rest;
-    })(),
-    { objectMode: false },
-  );
   const decompressor = compression?.create?.();
-  if (decompressor === undefined) return whole;
-  whole.on("error", (error) => decompressor.destroy(error));
-  decompressor.on("close", () => whole.destroy());
-  return whole.pipe(decompressor);
+  async function* whole(): AsyncGenerator<Buffer> {
+    try {
+      if (first.length > 0) yield first;
+      // The decompressor reads ahead, so it needs copies.
+      for await (const chunk of { [Symbol.asyncIterator]: () => rest }) yield decompressor === undefined ? chunk : Buffer.from(chunk);
+    } finally {
+      await rest.return?.();
+    }
+  }
+  if (decompressor === undefined) return whole();
+  const input = Readable.from(whole(), { objectMode: false });
+  input.on("error", (error) => decompressor.destroy(error));
+  decompressor.on("close", () => input.destroy());
+  return input.pipe(decompressor);
 }
 
 /** Passes bytes on, and adds them to a hash. */

@@ -23,7 +23,7 @@ async function unpacked(...layers: (RandomEntry[] | Buffer)[]): Promise<string[]
   for (const layer of layers) {
     const into = join(dir, `l${n++}`);
     mkdirSync(into);
-    await unpackLayer(Readable.from([Array.isArray(layer) ? rawTar(layer) : layer]), into, new MergedLayers(directories));
+    await unpackLayer(Readable.from([Array.isArray(layer) ? rawTar(layer) : layer]), into, async () => new MergedLayers(directories));
     directories.unshift(into);
   }
   return directories;

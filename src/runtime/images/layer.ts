@@ -52,17 +52,32 @@ function setAttribute(path: string, name: string, value: Uint8Array): void {
   }
 }
 
+/** Never follows a symbolic link. */
+const createFile = (path: string): number => openSync(bytesOf(path), "wx", 0o600);
+
+function createUnlessPresent(path: string): number | undefined {
+  try {
+    return createFile(path);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "EEXIST") return undefined;
+    throw error;
+  }
+}
+
+/** Waits until the lower layers are unpacked. Most layers never need them, and so can be unpacked at the same time. */
+export type LowerLayers = () => Promise<MergedLayers>;
+
 class LayerWriter {
   readonly #root: string;
   /** The lower layers, if known. */
-  readonly #lowerLayers: MergedLayers | undefined;
+  readonly #lowerLayers: LowerLayers | undefined;
   /** Directory as written in the tar → real directory below the root; cleared when something is replaced. */
   readonly #resolvedDirs = new Map<string, string>();
   readonly #dirTimes = new Map<string, bigint>();
   /** Bytes of file content. */
   size = 0;
 
-  constructor(root: string, lowerLayers?: MergedLayers) {
+  constructor(root: string, lowerLayers?: LowerLayers) {
     this.#root = toByteString(root);
     this.#lowerLayers = lowerLayers;
   }
@@ -72,10 +87,10 @@ class LayerWriter {
     // Skip the root entry: overlayfs takes the root directory's attributes from the container's upper directory.
     if (name === "." || name === "") return;
     if (name === ".." || name.startsWith("../")) throw new Error(`layer entry leaves the root file system: ${quoted(entry.name)}`);
-    const directory = this.#resolveDir(posix.dirname(`/${name}`));
+    const directory = await this.#resolveDir(posix.dirname(`/${name}`));
     const base = posix.basename(name);
     if (base === OPAQUE_MARK) setXattr(bytesOf(this.#root + directory), opaqueAttribute, Buffer.from("y"));
-    else if (base.startsWith(WHITEOUT)) this.#whiteout(directory, base.slice(WHITEOUT.length));
+    else if (base.startsWith(WHITEOUT)) await this.#whiteout(directory, base.slice(WHITEOUT.length));
     else await this.#createEntry(`${this.#root}${directory}/${base}`, entry);
   }
 
@@ -84,28 +99,29 @@ class LayerWriter {
     for (const [path, time] of this.#dirTimes) if (statOf(path)?.isDirectory()) setFileTimes(bytesOf(path), time);
   }
 
-  #resolveDir(entryDir: string): string {
+  async #resolveDir(entryDir: string): Promise<string> {
     if (entryDir === "/") return "";
     let real = this.#resolvedDirs.get(entryDir);
     if (real === undefined) {
       real = resolveSymlinks(entryDir, (at) => linkTarget(this.#root + at));
-      this.#createImplicitDir(real);
+      await this.#createImplicitDir(real);
       this.#resolvedDirs.set(entryDir, real);
     }
     return real;
   }
 
   /** Creates an implicit directory with the metadata from the lower layers. */
-  #createImplicitDir(directory: string): void {
+  async #createImplicitDir(directory: string): Promise<void> {
     const path = this.#root + directory;
     const existing = directory === "" ? undefined : statOf(path);
     if (directory === "" || existing?.isDirectory()) return;
-    this.#createImplicitDir(directory.slice(0, directory.lastIndexOf("/")));
+    await this.#createImplicitDir(directory.slice(0, directory.lastIndexOf("/")));
     if (existing !== undefined) rmSync(bytesOf(path));
     mkdirSync(bytesOf(path));
     if (existing && isWhiteout(existing)) setXattr(bytesOf(path), opaqueAttribute, Buffer.from("y"));
     chmodSync(bytesOf(path), 0o755);
-    const lowerDir = this.#lowerLayers?.find(this.#lowerLayers.resolve(directory));
+    const lower = await this.#lowerLayers?.();
+    const lowerDir = lower?.find(lower.resolve(directory));
     if (lowerDir?.stats.isDirectory()) this.#copyAttributes(lowerDir, path);
   }
 
@@ -117,20 +133,23 @@ class LayerWriter {
     else setFileTimes(bytesOf(path), stats.mtimeNs);
   }
 
-  #whiteout(directory: string, name: string): void {
+  async #whiteout(directory: string, name: string): Promise<void> {
     // Ignore invalid names, and AUFS metadata files such as ".wh..wh.plnk", which are not whiteouts.
     if (name === "" || name === "." || name === ".." || name.startsWith(WHITEOUT)) return;
     const path = `${this.#root}${directory}/${name}`;
     const existing = statOf(path);
+    const lower = await this.#lowerLayers?.();
     // If no lower layer has the directory, overlayfs would list the whiteout as a device file.
-    const isNeeded = this.#lowerLayers === undefined || this.#lowerLayers.find(`${directory}/${name}`) !== undefined;
+    const isNeeded = lower === undefined || lower.find(`${directory}/${name}`) !== undefined;
     if (existing === undefined && isNeeded) mknod(bytesOf(path), "char", 0, 0, 0);
     // A whiteout affects only the lower layers.
     else if (existing?.isDirectory()) setXattr(bytesOf(path), opaqueAttribute, Buffer.from("y"));
   }
 
   async #createEntry(path: string, entry: TarEntry): Promise<void> {
-    const existing = statOf(path);
+    // Nearly every entry is a new file, which needs no lookup first.
+    const fd = entry.type === "file" ? createUnlessPresent(path) : undefined;
+    const existing = fd === undefined ? statOf(path) : undefined;
     if (existing && !(existing.isDirectory() && entry.type === "directory")) {
       rmSync(bytesOf(path), { recursive: true, force: true });
       this.#resolvedDirs.clear();
@@ -143,7 +162,7 @@ class LayerWriter {
         if (existing && isWhiteout(existing)) setXattr(bytesOf(path), opaqueAttribute, Buffer.from("y"));
         break;
       case "file":
-        await this.#write(path, entry);
+        await this.#write(fd ?? createFile(path), entry);
         break;
       case "link":
         // A hard link shares the attributes of its target, which has a separate entry.
@@ -164,8 +183,8 @@ class LayerWriter {
     this.#attributes(path, entry);
   }
 
-  async #write(path: string, entry: TarEntry): Promise<void> {
-    const fd = openSync(bytesOf(path), "wx", 0o600);
+  /** Writes a file's content, and closes it. */
+  async #write(fd: number, entry: TarEntry): Promise<void> {
     try {
       let end = 0;
       for await (const { at, bytes } of entry.content()) {
@@ -179,19 +198,20 @@ class LayerWriter {
     }
   }
 
-  #link(path: string, linkname: string): void {
+  async #link(path: string, linkname: string): Promise<void> {
     const target = posix.normalize(`/${linkname}`);
     const directory = resolveSymlinks(posix.dirname(target), (at) => linkTarget(this.#root + at));
     const real = `${directory}/${posix.basename(target)}`;
-    if (statOf(this.#root + real) === undefined) this.#copyUp(target);
+    if (statOf(this.#root + real) === undefined) await this.#copyUp(target);
     linkSync(bytesOf(this.#root + real), bytesOf(path));
   }
 
   /** Copies a hard link's target up from a lower layer. */
-  #copyUp(target: string): void {
-    const found = this.#lowerLayers?.find(`${this.#lowerLayers.resolve(posix.dirname(target))}/${posix.basename(target)}`);
+  async #copyUp(target: string): Promise<void> {
+    const lower = await this.#lowerLayers?.();
+    const found = lower?.find(`${lower.resolve(posix.dirname(target))}/${posix.basename(target)}`);
     if (!found?.stats.isFile()) return;
-    const path = `${this.#root}${this.#resolveDir(posix.dirname(target))}/${posix.basename(target)}`;
+    const path = `${this.#root}${await this.#resolveDir(posix.dirname(target))}/${posix.basename(target)}`;
     copyFileSync(bytesOf(found.path), bytesOf(path), constants.COPYFILE_FICLONE);
     this.#copyAttributes(found, path);
   }
@@ -218,7 +238,7 @@ class LayerWriter {
  * Unpacks an uncompressed tar stream, and returns the size of its content. Implicit directories get their metadata from
  * the lower layers. Rejects at the first entry that cannot be created.
  */
-export async function unpackLayer(tar: AsyncIterable<Uint8Array>, root: string, lowerLayers?: MergedLayers): Promise<number> {
+export async function unpackLayer(tar: AsyncIterable<Uint8Array>, root: string, lowerLayers?: LowerLayers): Promise<number> {
   const writer = new LayerWriter(root, lowerLayers);
   for await (const entry of tarEntries(tar)) await writer.add(entry);
   writer.finish();

@@ -34,8 +34,6 @@ export interface MergedEntry {
 
 export class MergedLayers {
   readonly #dirs: readonly string[];
-  /** Whether any lookup was made. If so, the layer being unpacked depends on these lower layers. */
-  wasRead = false;
 
   /** Takes the host paths of the layers, topmost first. */
   constructor(dirs: readonly string[]) {
@@ -44,7 +42,6 @@ export class MergedLayers {
 
   /** Looks up a path such as "/usr/bin" without following symbolic links. */
   find(path: string): MergedEntry | undefined {
-    this.wasRead = true;
     let found: MergedEntry | undefined;
     let dirs = this.#dirs;
     for (const part of path.split("/").slice(1)) {

@@ -110,6 +110,10 @@ export function verifyDigest(bytes: Buffer, digest: string): Buffer {
   return bytes;
 }
 
+/** Returns the content that is embedded in a descriptor's `data` field. @throws DigestMismatch */
+export const embedded = ({ data, digest }: Descriptor): Buffer | undefined =>
+  data ? verifyDigest(Buffer.from(data, "base64"), digest) : undefined;
+
 /** The hex part of a digest. Throws unless it is a well-formed sha256 digest, because the result is used in file paths. */
 export function digestHex(digest: string): string {
   if (!SHA256.test(digest)) throw new Error(`unsupported digest ${JSON.stringify(digest)}: only sha256 is supported here`);

@@ -3,13 +3,13 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Readable } from "node:stream";
 import { digestOf, MediaType } from "../../api/rules/image-manifest.ts";
 import { Code } from "../../rpc/model/types.ts";
 import { lacks } from "../../testing/needs.ts";
 import { freePort } from "../../testing/ports.ts";
 import { eventually, until } from "../../testing/until.ts";
 import { configOf, type OciParts, ociParts, tarOf } from "../testing/archives.ts";
+import { addTars } from "../testing/layers.ts";
 import { wrapPullError } from "./errors.ts";
 import { architecture, type ImageConfig } from "./oci.ts";
 import { Puller } from "./registry.ts";
@@ -149,13 +149,14 @@ describe.skipIf(lacks("root"))("a registry", () => {
     });
     const { store, puller: p } = puller();
     const other = await tarOf([{ name: "c", content: "3" }]);
-    await store.addLayer(digestOf(other), () => Readable.from([other]));
+    await addTars(store, [other]);
     store.add({ config: configOf([other]), names: ["other:1"] });
     const pull = p.pull(`127.0.0.1:${server.port}/a:1`);
     const { diff_ids } = (JSON.parse(parts.config.toString()) as ImageConfig).rootfs;
     await until(
       "only the second layer to be downloading",
-      () => store.hasLayer(diff_ids[0]!) && readdirSync(join(store.root, "tmp")).length === 1,
+      // That layer has a directory for its blob and one for its files.
+      () => store.hasLayer(diff_ids[0]!) && readdirSync(join(store.root, "tmp")).length === 2,
     );
     await store.remove("other:1");
     expect(store.hasLayer(digestOf(other))).toBe(false);

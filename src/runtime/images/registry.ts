@@ -1,35 +1,25 @@
 // Pulls images by the distribution protocol (opencontainers/distribution-spec),
 // with bearer tokens or basic authentication.
-import { createReadStream } from "node:fs";
-import { rm, writeFile } from "node:fs/promises";
-import { join } from "node:path";
-import type { Readable } from "node:stream";
 import type { Descriptor, Manifest } from "../../api/rules/image-manifest.ts";
 import { formatReference, parseReference, type Reference, repository } from "../../api/rules/image-reference.ts";
-import { logger } from "../../platform/log.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { errorMessage } from "../model/errors.ts";
+import type { LayerSource, RemoteLayer } from "./add-layers.ts";
 import type { Credentials } from "./authorizer.ts";
 import { parseChallenges } from "./challenge.ts";
-import { download } from "./download.ts";
-import { DigestMismatch, ImageNotFound, UnexpectedStatus } from "./errors.ts";
+import { Downloads } from "./downloads.ts";
+import { ImageNotFound, UnexpectedStatus } from "./errors.ts";
 import { readAll } from "./exchange.ts";
-import { isIndex, isManifest, MAX_CONFIG, MAX_INDEX_DEPTH, parseConfig, verifyDigest } from "./oci.ts";
+import type { LayerLease } from "./layer-store.ts";
+import { embedded, isIndex, isManifest, MAX_CONFIG, MAX_INDEX_DEPTH, parseConfig, verifyDigest } from "./oci.ts";
 import { noMatchingPlatform, selectPlatformManifest } from "./platforms.ts";
 import { hostsOf } from "./registry-hosts.ts";
 import { type ResolvedReference, Session } from "./session.ts";
-import type { ImageRecord, ImageStore, LayerLease } from "./store.ts";
+import type { ImageRecord, ImageStore } from "./store.ts";
 
 export type { Credentials } from "./authorizer.ts";
 
-/** Layers fetched at once. */
-const MAX_PARALLEL_DOWNLOADS = 3;
-
 const LAYER_TYPE = /^application\/vnd\.(oci\.image\.layer|docker\.image\.rootfs)\./;
-
-/** Returns the content that is embedded in a descriptor's `data` field. */
-const embedded = ({ data, digest }: Descriptor): Buffer | undefined =>
-  data ? verifyDigest(Buffer.from(data, "base64"), digest) : undefined;
 
 function parseManifest(bytes: Buffer): unknown {
   try {
@@ -56,21 +46,18 @@ function resolveError(name: string, error: unknown): Error {
   return new Kind(`failed to resolve reference ${JSON.stringify(name)}: ${reason}`, { cause: error });
 }
 
-/** Milliseconds to keep a partial download for the next pull. */
-const PARTIAL_DOWNLOAD_TTL = 3_600_000;
-
 export class Puller {
   readonly #store: ImageStore;
   readonly #hosts: typeof hostsOf;
   readonly #clock: Clock;
   /** In-flight pulls, keyed by reference and credentials, so that concurrent identical pulls are deduplicated. */
   readonly #running = new Map<string, Promise<ImageRecord>>();
-  /** Directories of partial downloads, by digest. */
-  readonly #partialDownloads = new Map<string, string>();
+  readonly #downloads: Downloads;
 
   /** @param hosts returns the mirrors and the server to try for a registry domain */
   constructor(store: ImageStore, hosts = hostsOf, clock: Clock = realClock) {
     this.#store = store;
+    this.#downloads = new Downloads(() => store.makeTempDir());
     this.#hosts = hosts;
     this.#clock = clock;
   }
@@ -115,7 +102,7 @@ export class Puller {
       nestedManifests: nested,
       names: reference.digest === undefined ? [name] : [],
       repositories: [repository(reference)],
-      layers: await this.#layers(name, session, ids, layers, lease),
+      layers: await this.#layers(reference, session, ids, layers, lease),
     });
   }
 
@@ -147,83 +134,44 @@ export class Puller {
     );
   }
 
-  /** Unpacks layers from the lowest up while later ones download. Returns their names. */
+  /** Adds the image's layers to the store, and returns their names. */
   async #layers(
-    name: string,
+    reference: Reference,
     session: Session,
     ids: readonly string[],
     layers: readonly Descriptor[],
     lease: LayerLease,
   ): Promise<string[]> {
-    const failed = new AbortController();
-    const todo = this.#store.missingLayerIndexes(ids);
-    const transfer = { name, done: 0, total: todo.reduce((bytes, i) => bytes + layers[i]!.size, 0) };
+    const total = this.#store.missingLayerIndexes(ids).reduce((bytes, i) => bytes + layers[i]!.size, 0);
+    const transfer = { name: formatReference(reference), done: 0, total };
     using _tracked = this.#store.transfers.track(() => transfer);
     const onProgress = (bytes: number) => {
       transfer.done += bytes;
     };
-    const downloads = new Map<number, Promise<string>>();
-    const blob = (i: number): Promise<string> => {
-      const dir = downloads.get(i) ?? this.#blob(session, layers[i]!, failed.signal, onProgress);
-      downloads.set(i, dir);
-      return dir;
-    };
-    const worker = async () => {
-      for (let next = todo.shift(); next !== undefined; next = todo.shift()) await blob(next);
-    };
-    const open = ids.map((_, i) => async () => openBlob(await blob(i)));
-    try {
-      const [names] = await Promise.all([
-        this.#store.addLayers(ids, open, lease),
-        ...Array.from({ length: MAX_PARALLEL_DOWNLOADS }, worker),
-      ]);
-      return names;
-    } catch (error) {
-      failed.abort(error);
-      throw error;
-    } finally {
-      // Remove downloads that went unused, because a layer failed or another pull provided it.
-      for (const dir of await Promise.allSettled(downloads.values()))
-        if (dir.status === "fulfilled") await rm(dir.value, { recursive: true, force: true });
-    }
-  }
-
-  /** Downloads a blob whole, so that a stalled connection leaves nothing half unpacked. Returns the directory that it is in. */
-  async #blob(session: Session, layer: Descriptor, signal: AbortSignal, onProgress: (bytes: number) => void): Promise<string> {
-    const dir = this.#partialDownloads.get(layer.digest) ?? this.#store.makeTempDir();
-    this.#partialDownloads.delete(layer.digest);
-    try {
-      const content = embedded(layer);
-      if (content === undefined) await download(session, layer, join(dir, "blob"), signal, onProgress);
-      else await writeFile(join(dir, "blob"), content);
-      return dir;
-    } catch (error) {
-      if (error instanceof DigestMismatch || this.#partialDownloads.has(layer.digest)) await rm(dir, { recursive: true, force: true });
-      else this.#keepPartialDownload(layer.digest, dir);
-      throw error;
-    }
-  }
-
-  #keepPartialDownload(digest: string, dir: string): void {
-    this.#partialDownloads.set(digest, dir);
-    const forget = () => {
-      if (this.#partialDownloads.get(digest) !== dir) return;
-      this.#partialDownloads.delete(digest);
-      discard(dir);
-    };
-    setTimeout(forget, PARTIAL_DOWNLOAD_TTL).unref();
+    const sources = layers.map(
+      (layer): LayerSource => ({
+        remote: remoteLayer(reference, session, layer),
+        open: (signal) => this.#downloads.start(session, layer, signal, onProgress),
+        onShared: () => onProgress(layer.size),
+      }),
+    );
+    return await this.#store.addLayers(ids, sources, lease);
   }
 }
 
-/** Removes a directory in the background. Leftovers are removed when the store is next opened. */
-function discard(dir: string): void {
-  rm(dir, { recursive: true, force: true }).catch((error: unknown) =>
-    logger("cri-runtime").warn("Failed to remove a partial download", { directory: dir, err: error }),
-  );
-}
-
-/** Opens a blob, and removes its directory when the stream closes. */
-function openBlob(dir: string): Readable {
-  const stream = createReadStream(join(dir, "blob"));
-  return stream.on("close", () => discard(dir));
+function remoteLayer({ domain, path }: Reference, session: Session, { digest, urls }: Descriptor): RemoteLayer {
+  let isServed: Promise<boolean> | undefined;
+  return {
+    origin: { registry: domain, repository: path, blob: digest },
+    isAnonymous: session.isAnonymous,
+    canClaim: !urls?.length,
+    async hasAccess({ registry, repository, blob }) {
+      // Any other registry could claim to have the blob.
+      if (registry !== domain || blob !== digest) return false;
+      // Registries grant access by repository, and this pull has resolved a manifest in its own.
+      if (repository === path) return true;
+      isServed ??= session.hasBlob(digest);
+      return await isServed;
+    },
+  };
 }

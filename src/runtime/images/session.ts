@@ -37,7 +37,12 @@ function mostRelevant(failures: readonly unknown[], what: string): unknown {
   return statusError ?? (others.length === 0 || isNotFound(failures.at(-1)) ? new ImageNotFound(`${what}: not found`) : others[0]);
 }
 
+const identifiesClient = ({ api, headers, tls }: RegistryHost): boolean =>
+  Object.keys(headers).length > 0 || tls?.cert !== undefined || Boolean(URL.parse(api)?.username);
+
 export class Session {
+  /** Whether the requests carry no credentials: no login, and no header or client certificate from hosts.toml. */
+  readonly isAnonymous: boolean;
   readonly #endpoints: readonly Endpoint[];
   readonly #clock: Clock;
 
@@ -45,6 +50,9 @@ export class Session {
   constructor(reference: Reference, hosts: readonly RegistryHost[], credentials: Credentials | undefined, clock: Clock) {
     this.#endpoints = hosts.map((host) => new Endpoint(host, reference.path, credentials, clock));
     this.#clock = clock;
+    const { username, password, auth, identityToken, registryToken } = credentials ?? {};
+    const hasLogin = [username, password, auth, identityToken, registryToken].some(Boolean);
+    this.isAnonymous = !hasLogin && !hosts.some(identifiesClient);
   }
 
   /**
@@ -101,6 +109,14 @@ export class Session {
       result = result.catch(() => withRetries(attempt, { ...retry, clock: this.#clock, isLastHost: true }));
     }
     return await result;
+  }
+
+  /** Whether the registry serves a blob to this pull. */
+  async hasBlob(digest: string): Promise<boolean> {
+    algorithmOf(digest);
+    const request = { method: "HEAD", path: `blobs/${digest}`, headers: { accept: "*/*" } } as const;
+    // After any failure the pull downloads the blob, and reports the error of that request.
+    return this.#tryHosts("pulls", `blob ${digest}`, (endpoint) => endpoint.request(request, () => true)).catch(() => false);
   }
 
   async #tryHosts<T>(

@@ -9,6 +9,7 @@ import { getXattr } from "../../platform/ffi.ts";
 import { detachMount, mountOverlay } from "../../platform/linux/mount.ts";
 import { lacks } from "../../testing/needs.ts";
 import { configOf, dockerArchive, type Entry, type OciParts, ociArchive, ociParts, tarOf } from "../testing/archives.ts";
+import { addTars } from "../testing/layers.ts";
 import { importArchive } from "./archive.ts";
 import { resolveInside, unpackLayer } from "./layer.ts";
 import { architecture } from "./oci.ts";
@@ -177,7 +178,7 @@ describe.skipIf(lacks("root"))("the store", () => {
     const store = new ImageStore(at);
     const [one, two] = await layers();
     const put = async (tars: Buffer[], name: string) => {
-      for (const tar of tars) await store.addLayer(digestOf(tar), () => Readable.from([tar]));
+      for (const tar of tars) await addTars(store, [tar]);
       return store.add({
         config: { architecture: "amd64", os: "linux", rootfs: { type: "layers", diff_ids: tars.map((t) => digestOf(t)) } },
         names: [name],
@@ -203,7 +204,7 @@ describe.skipIf(lacks("root"))("the store", () => {
     {
       using _hold = store.lease([digestOf(three)]);
       held = store.lease([digestOf(three)]);
-      for (const tar of tars) await store.addLayer(digestOf(tar), () => Readable.from([tar]));
+      for (const tar of tars) await addTars(store, [tar]);
     }
     store.add({ config: configOf([one, two]), names: ["a:1"] });
     const removal = store.remove("a:1");
@@ -252,7 +253,7 @@ describe.skipIf(lacks("root"))("the store", () => {
     const at = fresh();
     const tars = [await tarOf([{ name: "tmp/", mode: 0o1777 }]), await tarOf([{ name: "tmp/x", content: "1" }])];
     const store = new ImageStore(at);
-    for (const tar of tars) await store.addLayer(digestOf(tar), () => Readable.from([tar]));
+    for (const tar of tars) await addTars(store, [tar]);
     const older = store.add({ config: configOf(tars), names: ["a:1"] });
     // Earlier versions ignored the lower layers and wrote no "fits" file.
     for (const layer of older.layers) rmSync(join(at, "layers", layer.slice(7), "fits"));
@@ -327,8 +328,8 @@ describe.skipIf(lacks("root"))("the store", () => {
     const at = fresh();
     const store = new ImageStore(at);
     const [tar] = await layers();
-    await expect(store.addLayer(`sha256:${"0".repeat(64)}`, () => Readable.from([tar!]))).rejects.toThrow("its digest is sha256:");
-    await expect(store.addLayer(digestOf(tar!), () => Readable.from([gzipSync(tar!).subarray(0, 40)]))).rejects.toThrow();
+    await expect(addTars(store, [tar!], [`sha256:${"0".repeat(64)}`])).rejects.toThrow("its digest is sha256:");
+    await expect(addTars(store, [gzipSync(tar!).subarray(0, 40)], [digestOf(tar!)])).rejects.toThrow();
     expect([...readdirSync(join(at, "layers")), ...readdirSync(join(at, "tmp"))]).toEqual([]);
   });
 

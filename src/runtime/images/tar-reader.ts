@@ -24,6 +24,8 @@ export interface TarEntry {
   /** Bytes of a file, holes included. */
   size: number;
   xattrs: ReadonlyMap<string, Uint8Array>;
+  /** Where a file's content begins in the archive. Undefined for a sparse file, whose content is not in one piece. */
+  offset: number | undefined;
   /** Yields the file's data with offsets. Gaps are zeros, and unread data is skipped. */
   content(): AsyncGenerator<ContentChunk>;
 }
@@ -51,11 +53,21 @@ export class TarError extends Error {
   override name = "TarError";
 }
 
+/** The bytes of an archive. */
+export interface TarSource extends AsyncIterable<Uint8Array> {
+  /** Moves ahead without reading, and returns the number of bytes that it passed, which is less at the end. */
+  seek?(length: number): number;
+}
+
 class Input {
+  /** The number of bytes that were read or skipped. */
+  position = 0;
+  readonly #seek: TarSource["seek"];
   readonly #source: AsyncIterator<Uint8Array>;
   #chunk: Uint8Array = new Uint8Array();
 
-  constructor(source: AsyncIterable<Uint8Array>) {
+  constructor(source: TarSource) {
+    this.#seek = source.seek?.bind(source);
     this.#source = source[Symbol.asyncIterator]();
   }
 
@@ -68,6 +80,7 @@ class Input {
     }
     const part = this.#chunk.subarray(0, limit);
     this.#chunk = this.#chunk.subarray(part.length);
+    this.position += part.length;
     return part;
   }
 
@@ -90,6 +103,11 @@ class Input {
   /** Skips `length` bytes. Returns false if the archive ends before that. */
   async skip(length: number): Promise<boolean> {
     for (let left = length; left > 0; ) {
+      if (this.#chunk.length === 0 && this.#seek !== undefined) {
+        const passed = this.#seek(left);
+        this.position += passed;
+        return passed === left;
+      }
       const part = await this.readUpTo(left);
       if (part === undefined) return false;
       left -= part.length;
@@ -116,10 +134,23 @@ function text(block: Buffer, at: number, length: number): string {
 const octal = (block: Buffer, at: number, length: number): string =>
   /^[ \0]*([^\0]*)/.exec(block.toString("latin1", at, at + length))![1]!.trim();
 
+/** A fast path for a field of digits that ends with a NUL, as nearly all do. */
+function plainOctal(block: Buffer, at: number, length: number): number | undefined {
+  let value = 0;
+  for (let i = at; i < at + length - 1; i++) {
+    const digit = block[i]! - 48;
+    if (digit < 0 || digit > 7) return undefined;
+    value = value * 8 + digit;
+  }
+  return block[at + length - 1] === 0 ? value : undefined;
+}
+
 /** A number in octal digits, or in base 256 where the first bit is set. */
 function number(block: Buffer, at: number, length: number): number {
   const first = block[at]!;
   if ((first & 0x80) === 0) {
+    const usual = plainOctal(block, at, length);
+    if (usual !== undefined) return usual;
     const digits = octal(block, at, length);
     if (!/^[0-7]*$/.test(digits)) throw new TarError("invalid tar header: a numeric field is not octal");
     return digits === "" ? 0 : Number.parseInt(digits, 8);
@@ -141,7 +172,7 @@ function checkSum(block: Buffer): void {
     // Some old writers summed signed bytes.
     signed += byte < 128 ? byte : byte - 256;
   }
-  const stored = Number.parseInt(octal(block, 148, 8), 8);
+  const stored = plainOctal(block, 148, 7) ?? Number.parseInt(octal(block, 148, 8), 8);
   if (stored !== sum && stored !== signed) throw new TarError("not a tar archive, or a corrupt one: a header's checksum is wrong");
 }
 
@@ -232,7 +263,8 @@ class Reader {
     if (block === undefined) return undefined;
     if (block.some((byte) => byte !== 0)) {
       checkSum(block);
-      return block;
+      // A sparse file's header is still needed after further reads, which may reuse the chunk's memory.
+      return Buffer.from(block);
     }
     const second = await this.#input.readFull(BLOCK);
     if (second?.some((byte) => byte !== 0)) throw new TarError("the archive has data after its end marker");
@@ -281,6 +313,7 @@ class Reader {
       devminor: type.endsWith("device") ? number(block, 337, 8) : 0,
       size: sparse?.size ?? this.#left,
       xattrs: new Map(pax.filter(([key]) => key.startsWith(XATTR)).map(([key, value]) => [key.slice(XATTR.length), bytesOf(value)])),
+      offset: sparse === undefined ? this.#input.position : undefined,
       content: () => this.#content(sparse?.map ?? [[0, this.#left]]),
     };
   }
@@ -361,7 +394,7 @@ function prefix(block: Buffer): string {
 }
 
 /** Yields the entries of an uncompressed tar, then drains the source. @throws TarError if the archive is corrupt or truncated. */
-export async function* tarEntries(source: AsyncIterable<Uint8Array>): AsyncGenerator<TarEntry> {
+export async function* tarEntries(source: TarSource): AsyncGenerator<TarEntry> {
   const input = new Input(source);
   const reader = new Reader(input);
   try {

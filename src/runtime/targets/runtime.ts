@@ -11,10 +11,11 @@ import { filesOfDirs } from "../build/base-files.ts";
 import { filesOfList } from "../build/file-list.ts";
 import { missingImageError } from "../images/errors.ts";
 import type { ImageConfig } from "../images/oci.ts";
+import type { SharingOptions } from "../images/sharing.ts";
 import * as layout from "../model/layout.ts";
 import { containerdImages } from "./containerd.ts";
 import { exportRepacked, originOf } from "./export.ts";
-import type { ImageTarget } from "./target.ts";
+import type { ImageTarget, Login } from "./target.ts";
 
 /** The timeout is long, for a big archive on a slow disk or a big image on a slow connection. */
 const TIMEOUT = 3_600_000;
@@ -54,11 +55,11 @@ export async function remoteTarget(socket: string, pathForRuntime: (file: string
         const { images } = await cri.listImages({});
         return images.map((i) => ({ id: i.id, names: i.repoTags, size: Number(i.size) }));
       },
-      async pull(name: string) {
+      async pull(name: string, login?: Login) {
         const { image } = await cri.imageStatus({ image: { image: name } });
         if (image !== undefined) return;
         try {
-          await cri.pullImage({ image: { image: name } }, { timeout: TIMEOUT });
+          await cri.pullImage({ image: { image: name }, auth: login }, { timeout: TIMEOUT });
         } catch (error) {
           throw missingImageError(name, error);
         }
@@ -127,12 +128,12 @@ export async function remoteTarget(socket: string, pathForRuntime: (file: string
 }
 
 /** Opens the embedded runtime's image store directly. @throws Error if the runtime is running. */
-export async function localTarget(root: string): Promise<ImageTarget> {
+export async function localTarget(root: string, sharing?: SharingOptions): Promise<ImageTarget> {
   mkdirSync(root, { recursive: true, mode: 0o711 });
   const lock = tryLockFile(layout.lockFile({ root, runDir: "" }));
   if (!lock) throw new Error(`a runtime that doesn't answer has ${root} open`);
   const [{ ImageStore }, { importArchive }] = await Promise.all([import("../images/store.ts"), import("../images/archive.ts")]);
-  const store = new ImageStore(layout.images({ root, runDir: "" }));
+  const store = new ImageStore(layout.images({ root, runDir: "" }), sharing);
   const remove = async (name: string) => {
     // Containers of a stopped runtime may still use the image's layers.
     if (existsSync(layout.containers({ root, runDir: "" })))
@@ -153,11 +154,11 @@ export async function localTarget(root: string): Promise<ImageTarget> {
       for (const id of ids) await remove(id);
       return ids;
     },
-    async pull(name) {
+    async pull(name, login) {
       if (store.find(name) !== undefined) return;
       const { Puller } = await import("../images/registry.ts");
       try {
-        await new Puller(store).pull(name);
+        await new Puller(store).pull(name, login && { ...login, auth: "" });
       } catch (error) {
         throw missingImageError(name, error);
       }

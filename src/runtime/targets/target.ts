@@ -1,4 +1,5 @@
 import type { BaseImage, ExportedImage, LayerFile } from "../build/archive.ts";
+import type { Credentials } from "../images/authorizer.ts";
 import type { Transfer } from "../images/transfers.ts";
 
 export interface ListedImage {
@@ -15,6 +16,9 @@ export interface FoundImage {
   /** Absent from the response of a node that runs an earlier release. */
   architecture?: string;
 }
+
+/** Registry credentials. */
+export type Login = Omit<Credentials, "auth">;
 
 export interface ExportOptions {
   /** The output directory for layers. */
@@ -36,7 +40,7 @@ export interface NodeImages extends AsyncDisposable {
   /** Removes the unused images that have no tag. Returns their IDs. */
   prune(): Promise<string[]>;
   /** Pulls an image unless it is present. */
-  pull(name: string): Promise<void>;
+  pull(name: string, login?: Login): Promise<void>;
   /** The pulls and imports under way, where the runtime reports them. */
   transfers(): Promise<Transfer[]>;
 }

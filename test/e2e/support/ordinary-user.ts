@@ -42,6 +42,8 @@ export function userCommand(home: string, script: string): string[] {
     "XDG_DATA_HOME",
     "-u",
     "KUBUN_HOME",
+    "-u",
+    "XDG_CACHE_HOME",
     ...env,
   ];
   return ["sh", "-ec", `${LOG_IN}; exec "$@"`, "sh", ...asUser, "sh", "-ec", `cd; ${script}`];

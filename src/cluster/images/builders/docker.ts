@@ -11,7 +11,7 @@ import { parseDockerfile, usesCustomFrontend } from "../../../runtime/build/dock
 import { escapeIgnorePattern } from "../../../runtime/build/patterns.ts";
 import { rewriteArchive } from "../../../runtime/build/rewrite-archive.ts";
 import { stageContext } from "../../../runtime/build/stage.ts";
-import { unpackArchive } from "../../../runtime/images/archive.ts";
+import { unpackArchive } from "../../../runtime/images/archive-files.ts";
 import { bytesOf } from "../../../runtime/images/bytes.ts";
 import { digestHex, parseConfig } from "../../../runtime/images/oci.ts";
 import { chownTree } from "../../model/owner.ts";

@@ -49,7 +49,6 @@ export function withRole({ kubeletTaints, ...node }: NodeRegistration, role: Nam
 /** Paths that configure a kind node, and that kubun's components do not read. */
 const unsupportedPaths: readonly [path: RegExp, why: string][] = [
   [/^\/var\/local-path-provisioner(\/|$)/, "provisioned volumes stay in the data directory; mount another path for a hostPath volume"],
-  [/^\/var\/lib\/kubelet\/config\.json$/, "the kubelet reads no registry credentials from it; use imagePullSecrets"],
   [/^\/(var\/log\/(pods|containers)|etc\/cni|opt\/cni)(\/|$)/, "this directory of a node is in the data directory"],
   [/^\/etc\/kubernetes\/pki(\/(ca|sa|front-proxy-ca|apiserver)\.\w+)?$/, "the cluster creates its own keys and certificates"],
   [/^\/etc\/containerd(\/config\.toml)?$/, "nodes do not run containerd; mount /etc/containerd/certs.d for registries"],
@@ -68,6 +67,7 @@ export function translateMount(mount: KindMount, node: NodeRegistration, fieldPa
   if (why) throw new FieldError(`${fieldPath}.containerPath`, `${nodePath} is not supported: ${why}`);
   if (/^\/var\/lib\/(etcd|containerd)$/.test(nodePath))
     draft.warn(fieldPath, "objects and images are stored in the data directory, not here");
+  if (nodePath === "/var/log") draft.warn(fieldPath, "the logs of pods are stored in the data directory, not here");
   if (/^\/etc\/kubernetes\/manifests(\/|$)/.test(nodePath)) node.kubeletArgs.unshift("pod-manifest-path=/etc/kubernetes/manifests");
   draft.add("nodeMounts", { node: node.name, hostPath: resolve(cwd, hostPath), nodePath, readOnly }, fieldPath);
 }
