@@ -2,9 +2,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { UsageError } from "../src/api/options/usage-error.ts";
 import { executable } from "../src/testing/executable.ts";
-import { checkOutRelease, releaseInHistory } from "../test/e2e/support/release.ts";
+import { compileCommit } from "./baseline.ts";
 import { clusterMiB, ok, root } from "./cluster.ts";
 import { Lines } from "./lines.ts";
 import type { BenchOptions, Row } from "./report.ts";
@@ -76,15 +75,6 @@ const metrics: readonly [figure: keyof Figures, title: string, unit: string, aim
   ["memory", "memory (PSS) of all of kubun's processes, idle", "MiB", "< 150, goal 100"],
   ["idleMemory", "the same after 20 s of quiet", "MiB", "< 150, goal 100"],
 ];
-
-/** Returns the path of a commit's executable, which is deleted with `cleanup`. */
-async function compileCommit(commit: string, cleanup: AsyncDisposableStack): Promise<string> {
-  const [need, isMet] = await releaseInHistory(commit);
-  if (!isMet) throw new UsageError(`--baseline needs ${need}`);
-  const { dir, program } = cleanup.use(await checkOutRelease(commit));
-  await ok([program[0]!, join(dir, "scripts/build.ts")]);
-  return join(dir, "dist/kubun");
-}
 
 export default async function boot({ quick, baseline }: BenchOptions): Promise<Row[]> {
   await using cleanup = new AsyncDisposableStack();

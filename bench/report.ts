@@ -28,7 +28,7 @@ export interface BenchOptions {
   quick: boolean;
   /** Matches the names of the workloads to run, in benchmarks that name theirs. */
   only: RegExp;
-  /** An earlier commit that `boot` is compared with, or "". */
+  /** An earlier commit that `boot` or `job` is compared with, or "". */
   baseline: string;
 }
 

@@ -11,7 +11,7 @@ import { type Benchmark, type Row, table } from "./report.ts";
 const flags = {
   quick: bool(false, "end within a minute"),
   only: text("REGEX", "", "run only the workloads or groups of rows whose names match"),
-  baseline: text("COMMIT", "", "compare boot with the executable of this commit"),
+  baseline: text("COMMIT", "", "compare boot or job with the executable of this commit"),
   json: text("FILE", "", "write the rows there too"),
 };
 
@@ -28,7 +28,8 @@ try {
   }
   const unknown = args.find((a) => !names.includes(a));
   if (unknown !== undefined) throw new UsageError(`no benchmark ${JSON.stringify(unknown)}; there are: ${names.join(", ")}`);
-  if (values.baseline && args.length > 0 && !args.includes("boot")) throw new UsageError("--baseline applies only to the benchmark boot");
+  if (values.baseline && args.length > 0 && !args.includes("boot") && !args.includes("job"))
+    throw new UsageError("--baseline applies only to the benchmarks boot and job");
   installPackages(benchPackages);
   await new ExecutableCache(join(import.meta.dirname, "..")).build();
   const rows: Row[] = [];
