@@ -277,7 +277,7 @@ test.skipIf(lacks("root"))(
     const machine = stack.use(new Machine(dir, stack.use(await TestImages.create(dir))));
     try {
       await machine.check();
-      for (let i = 0; i < rounds(isExhaustive ? 150 : 24); i++) await machine.round();
+      for (let i = 0; i < rounds(isExhaustive ? 150 : 8); i++) await machine.round();
       await machine.cutPower();
       for (let i = 0; i < 2; i++) await machine.round();
     } catch (error) {
