@@ -128,6 +128,18 @@ describe.skipIf(lacks("root"))("shared layers", () => {
     expect(cachedFiles()).toEqual(["a", "c"]);
   });
 
+  test.each(["from another boot", "deleted"])("a cached layer is downloaded again if its unsynced marker is %s", async (state) => {
+    const { name, blobs } = await push("app", ["a"]);
+    const [first] = cluster("one");
+    await new Puller(first).pull(name);
+    await first.waitForSync();
+    const entry = listCache(join(dir, "cache"))[0]!.dir;
+    rmSync(join(entry, "synced"));
+    if (state !== "deleted") writeFileSync(join(entry, "unsynced"), "another boot");
+    await new Puller(cluster("two")[0]).pull(name);
+    expect(downloadsOf(blobs[0]!)).toBe(2);
+  });
+
   test("a header from hosts.toml counts as credentials", async () => {
     const hosts = (domain: string) => hostsOf(domain, []).map((host) => ({ ...host, headers: { authorization: "Bearer x" } }));
     await new Puller(cluster("one")[0], hosts).pull((await push("app", ["a"])).name);
