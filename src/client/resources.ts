@@ -29,10 +29,10 @@ export function collection<T = KubeObject>(
   kind: string,
   scope: "Namespaced" | "Cluster" = "Namespaced",
 ): Collection<T> {
-  if (typeof group !== "string") checkArgument("collection", "group", group, "string");
-  for (const [name, value] of Object.entries({ version, resource, kind })) checkArgument("collection", name, value, "string");
+  checkArgument("collection", "version", version, "string");
+  checkArgument("collection", "resource", resource, "string");
   if (scope !== "Namespaced" && scope !== "Cluster")
-    throw new TypeError(`collection: scope must be "Namespaced" or "Cluster": got ${scope}`);
+    console.warn(`kubun: collection: scope must be "Namespaced" or "Cluster": got ${scope}`);
   return { group, version, resource, kind, namespaced: scope === "Namespaced" };
 }
 
