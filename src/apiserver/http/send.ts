@@ -35,6 +35,7 @@ export function send(exchange: Exchange, request: Incoming, response: Response, 
   if (Array.isArray(payload)) {
     const parts = payload as readonly Uint8Array[];
     const length = parts.reduce((sum, part) => sum + part.length, 0);
+    if (parts.length === 2 && length <= CHUNK_BYTES) return sendPair(exchange, request, head, parts[0]!, parts[1]!);
     if (length > CHUNK_BYTES && !acceptsGzip(request)) return sendChunked(exchange, request, head, parts, length);
     if (length > GZIP_CHUNK_BYTES) return streamGzipped(exchange, request, head, (sink) => writeChunks(parts, length, sink), onShutdown);
   }
@@ -64,6 +65,19 @@ function finish(exchange: Exchange, request: Incoming, head: string[], body: Uin
   if (body.length <= CHUNK_BYTES) exchange.sendData(body, true);
   else if (exchange.sendData(body)) exchange.end();
   else return request.bodyReader.drained().then(() => exchange.end());
+}
+
+/** Sends a small object and its final newline. Joining them would allocate a buffer, which is a measurable part of a get. */
+function sendPair(exchange: Exchange, request: Incoming, head: string[], first: Uint8Array, last: Uint8Array): void {
+  const length = first.length + last.length;
+  const isHead = request.method === "HEAD";
+  head.push("content-length", String(length), "date", date());
+  request.headersSent = true;
+  exchange.sendHeaders(head, isHead);
+  if (isHead) return;
+  request.bytesSent = length;
+  exchange.sendData(first);
+  exchange.sendData(last, true);
 }
 
 /** Sends a long list in chunks with backpressure, which avoids a second copy in memory. */
