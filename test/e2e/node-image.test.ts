@@ -5,28 +5,49 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { exhaustive, isExhaustive, lacks } from "../../src/testing/needs.ts";
 import { eventually } from "../../src/testing/until.ts";
+import { run } from "./support/cluster.ts";
 import { buildNodeImage, DockerHost, NODE_IMAGE } from "./support/docker-host.ts";
+import { root } from "./support/tools.ts";
 
 const BUILD_TIMEOUT = 1_200_000;
 const CREATE = `kind create cluster --image ${NODE_IMAGE} --config -`;
 const GREETING = /^Hello from hello-/;
-const REGISTRY_MIRROR = '[plugins."io.containerd.grpc.v1.cri".registry.mirrors."localhost:5000"]\nendpoint = ["http://registry:5000"]';
+const START_REGISTRY = `echo "{ version: 0.1, storage: { inmemory: {} }, http: { addr: ':5000' } }" >~/registry.yaml
+  docker-registry serve ~/registry.yaml >/dev/null 2>&1 &`;
+/** Sends a node's pulls from localhost:5000 to that registry, on the address of the test's machine. */
+const REGISTRY_MIRROR = '[plugins."io.containerd.grpc.v1.cri".registry.mirrors."localhost:5000"]\nendpoint = ["http://198.51.100.2:5000"]';
 
 const IMPORT_BOX = `mkdir -p ~/box/bin; cp "$(command -v busybox)" ~/box/bin; chroot ~/box /bin/busybox --list | grep -vx busybox | xargs -I@ ln -sf busybox ~/box/bin/@
   tar -C ~/box -c . | docker import - box:1`;
 
+/** For IPv6, kind writes a ";" after a port, which its own HAProxy accepts and Debian's rejects. kind reloads with SIGHUP. */
+const RUN_HAPROXY = `copy() { tr -d ';' </usr/local/etc/haproxy/haproxy.cfg >/run/haproxy.cfg; }
+  copy; haproxy -W -db -n 1000 -f /run/haproxy.cfg &
+  trap 'copy; kill -USR2 $!' HUP
+  while kill -0 $!; do wait; done`;
+
 /** Stands in for the load balancer's image, under the name that kind 0.27 looks for. */
-const BUILD_HAPROXY = `docker build --network host -t kindest/haproxy:v20230606-42a2262b - <<END
+const BUILD_HAPROXY = `docker build --network host -t kindest/haproxy:v20230606-42a2262b - <<'END'
 FROM localhost/debian
 RUN apt-get update && apt-get install -y --no-install-recommends haproxy procps
 RUN mkdir -p /usr/local/etc/haproxy && printf 'frontend none\\n bind :6443\\n' >/usr/local/etc/haproxy/haproxy.cfg
-ENTRYPOINT ["haproxy", "-W", "-db", "-n", "1000", "-f", "/usr/local/etc/haproxy/haproxy.cfg"]
+ENTRYPOINT ${JSON.stringify(["sh", "-c", RUN_HAPROXY])}
 END`;
 
 const config = (fields: object): string => JSON.stringify({ kind: "Cluster", apiVersion: "kind.x-k8s.io/v1alpha4", ...fields });
 const roles = (...names: string[]): object[] => names.map((role) => ({ role }));
 
-describe.skipIf(lacks("root", "containerd", "runc", "mmdebstrap", "busybox"))("the node image", () => {
+// Podman builds with Buildah, which once took the name of the last stage for that of an image.
+test.skipIf(lacks("root", "buildah"))("Buildah starts at the Dockerfile's first stage", async () => {
+  using undo = new DisposableStack();
+  const dir = undo.adopt(mkdtempSync(join(tmpdir(), "kubun-buildah-")), (path) => rmSync(path, { recursive: true, force: true }));
+  const storage = [`--root=${dir}/root`, `--runroot=${dir}/run`, "--storage-driver=vfs"];
+  const bases = ["--build-arg=BUILD_BASE=localhost/build-base", "--build-arg=BASE=localhost/base"];
+  const { stderr } = await run(["buildah", ...storage, "build", "--pull-never", ...bases, root]);
+  expect(stderr).toContain("localhost/build-base: image not known");
+});
+
+describe.skipIf(lacks("root", "containerd", "runc", "mmdebstrap", "busybox", "docker-registry"))("the node image", () => {
   const undo = new AsyncDisposableStack();
   let host: DockerHost;
 
@@ -94,6 +115,12 @@ describe.skipIf(lacks("root", "containerd", "runc", "mmdebstrap", "busybox"))("t
     test("nodes are Ready although containerd deprecates the mirror of containerdConfigPatches", async () => {
       await expectOutput("docker exec kind-worker ctr deprecations list", "cri-registry-mirrors");
       await expectOutput("kubectl get nodes -o jsonpath='{..conditions[-1:].status}'", "True True True");
+    });
+
+    test("a worker node pulls localhost:5000/IMAGE through that mirror", async () => {
+      await host.sh(`${START_REGISTRY} tar -C ~/box -c . | docker import - localhost:5000/mirrored`);
+      await expectOutput("docker push localhost:5000/mirrored", "digest: sha256:");
+      await runBox("mirrored", { nodeName: "kind-worker2" }, { image: "localhost:5000/mirrored" });
     });
 
     test("kind load docker-image imports an image once, and its pod resolves Services and nodes", async () => {
@@ -223,11 +250,14 @@ describe.skipIf(lacks("root", "containerd", "runc", "mmdebstrap", "busybox"))("t
       await runBox("client");
     });
 
-    test("three control planes survive the loss of the first", async () => {
-      await host.sh(CREATE, config({ nodes: roles("control-plane", "control-plane", "control-plane", "worker") }));
+    test.each(["ipv4", "ipv6"])("three control planes of the ipFamily %s survive the loss of the first", async (ipFamily) => {
+      const nodes = roles("control-plane", "control-plane", "control-plane", "worker");
+      await host.sh(CREATE, config({ networking: { ipFamily }, nodes }));
       await host.sh("docker kill kind-control-plane");
       await expectOutput("kubectl apply --request-timeout=10s -f examples/hello", "service/hello");
-      await expectGreetingAt(await addressOf("kind-worker"));
+      await expectGreetingAt(
+        ipFamily === "ipv4" ? await addressOf("kind-worker") : `[${await addressOf("kind-worker", "GlobalIPv6Address")}]`,
+      );
     });
   });
 });

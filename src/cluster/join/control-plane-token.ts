@@ -2,7 +2,6 @@
 
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { UsageError } from "../../api/options/usage-error.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { CROSS_SIGNED_FILE } from "../certificates/pki.ts";
@@ -12,7 +11,6 @@ import { newMembership, readMembership, writeMembership } from "../control-plane
 import { readMachineRecords } from "../control-plane/machines/records.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { isIPv6Only } from "../model/dual-stack.ts";
 import { nodeName } from "../model/node-layout.ts";
 import { remedy } from "../model/remedy.ts";
 import { ENCRYPTION_FILE, type EtcdSettings } from "../model/spec.ts";
@@ -39,8 +37,7 @@ const sharedKeys = [
 const isLocalUrl = (url: string): boolean => /^unixs?:|^https?:\/\/(localhost|127\.[\d.]+|\[::1\])(:|\/|$)/.test(url);
 
 /** Throws UsageError if no other machine can be a control plane of this cluster. */
-export function checkCanAddControlPlane({ controlPlanes = 1, etcd, podCidr }: ClusterFile): void {
-  if (isIPv6Only({ podCidr })) throw new UsageError("an IPv6-only cluster does not support high availability: use IPv4 or dual stack");
+export function checkCanAddControlPlane({ controlPlanes = 1, etcd }: ClusterFile): void {
   if (controlPlanes > 1)
     throw new SpecError(
       "the control planes of {controlPlane.replicas} are network namespaces of this machine, which no other machine can join",

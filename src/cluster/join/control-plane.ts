@@ -3,6 +3,7 @@
 import { existsSync, mkdirSync, renameSync } from "node:fs";
 import { dirname, normalize } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
+import { familyOf } from "../../api/rules/ip.ts";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { nodes, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -91,7 +92,7 @@ async function prepare(dir: DataDir, { server, token, discovery }: VerifiedJoinT
       throw new UsageError(`TCP port ${port} is in use on this machine, and all API servers of a cluster need the same port`);
     });
   checkSupported(spec, "the cluster");
-  const joinedControlPlane = { address: await resolveNodeAddress(server, options.nodeIp) };
+  const joinedControlPlane = { address: await resolveNodeAddress(server, options.nodeIp, familyOf(discovery.settings.podCidr)) };
   // The generation is not taken from the bundle, because a token can outlive a recovery.
   const generation = (await fetchGeneration(server, discovery.ca)) || undefined;
   const etcd = spec.etcd && locateEtcdFiles(dir, spec.etcd);

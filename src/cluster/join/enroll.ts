@@ -44,7 +44,7 @@ export function networkProblem({ podCidr, serviceCidr }: ClusterSettings, usedCi
   return `the cluster's ${overlaps(conflict.cidr, pods) ? `pod CIDR ${podCidr}` : `Service CIDR ${serviceCidr}`} overlaps ${conflict.description}: ${advice}`;
 }
 
-export async function resolveNodeAddress(server: string, nodeIp: string | undefined, family: Family = "IPv4"): Promise<string> {
+export async function resolveNodeAddress(server: string, nodeIp: string | undefined, family: Family): Promise<string> {
   if (nodeIp !== undefined && familyOf(nodeIp) !== family)
     throw new SpecError(`{nodes.ip} ${nodeIp}: the nodes of this cluster need an ${family} address`);
   if (nodeIp !== undefined && !(await uplinkWithAddress(nodeIp)))
