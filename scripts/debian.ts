@@ -17,9 +17,16 @@ export const benchPackages = [...nodePackages, cniPlugins, ...peers];
 
 export const firefox: SystemPackage = { name: "firefox-esr", why: "a second browser for the playground", files: ["firefox-esr"] };
 
+/** What builds the node image and runs Docker. */
+export const nodeImagePackages: readonly SystemPackage[] = [
+  containerd,
+  { name: "mmdebstrap", why: "builds Debian 13, for images and virtual machines", files: ["mmdebstrap"] },
+  { name: "debian-archive-keyring", why: "verifies Debian's packages", files: ["/usr/share/keyrings/debian-archive-keyring.gpg"] },
+];
+
 export const testPackages: readonly SystemPackage[] = [
   ...benchPackages,
-  containerd,
+  ...nodeImagePackages,
   buildah,
   { name: "nginx", why: "a peer of the Ingress proxy", files: ["nginx"], services: ["nginx.service"] },
   { name: "skopeo", why: "an outside client of the registry", files: ["skopeo"] },
@@ -48,8 +55,6 @@ export const testPackages: readonly SystemPackage[] = [
   { name: "uidmap", why: "maps the users of a rootless node", files: ["newuidmap"] },
   { name: "slirp4netns", why: "the network of a rootless node", files: ["slirp4netns"] },
   { name: "sudo", why: "how users become root", files: ["sudo"] },
-  { name: "mmdebstrap", why: "builds Debian 13, for images and virtual machines", files: ["mmdebstrap"] },
-  { name: "debian-archive-keyring", why: "verifies Debian's packages", files: ["/usr/share/keyrings/debian-archive-keyring.gpg"] },
   { name: "unzip", why: "unpacks kubectl 1.35 and Helm", files: ["unzip"] },
 ];
 
