@@ -70,8 +70,10 @@ test("a command gets a cluster, its input, faults and the clock; its failure is 
 test("run names the pods that a kubelet would reject, also deleted ones, and --strict-nodes does not start them", async () => {
   const needsSecret = (name: string): string =>
     `--overrides='{"spec": {"containers": [{"name": "a", "image": "a", "envFrom": [{"secretRef": {"name": "${name}"}}]}]}}'`;
+  // kubectl checks the name in --image itself.
+  const invalidImage = `--overrides='{"spec": {"containers": [{"name": "invalid", "image": ":1.16.0"}]}}'`;
   const lenient = `
-    kubectl run invalid --image=:1.16.0
+    kubectl run invalid --image=a ${invalidImage}
     kubectl run late --image=a ${needsSecret("late")}
     kubectl run never --image=a ${needsSecret("never")}
     kubectl wait pod --all --for=condition=Ready --timeout=2m
@@ -88,7 +90,7 @@ test("run names the pods that a kubelet would reject, also deleted ones, and --s
   ]);
 
   const strict = `
-    kubectl run invalid --image=:1.16.0
+    kubectl run invalid --image=a ${invalidImage}
     kubectl wait pod invalid --for=jsonpath='{.status.containerStatuses[0].state.waiting.reason}'=InvalidImageName --timeout=2m`;
   const held = await kubun(["run", "--strict-nodes", "--", "sh", "-ec", strict], { cwd: dir, env });
   expect(held.code, held.stderr).toBe(0);
