@@ -27,7 +27,8 @@ describe.skipIf(lacks("etcd", "etcdctl"))("Debian's programs:", () => {
 
   test("etcdctl check perf has no failed requests", async () => {
     const { out } = await checkPerf.ended();
-    expect(out).toMatch(/PASS: Throughput is \d+ writes\/s/);
+    // Whether etcdctl finds the rate high enough depends on the machine's load.
+    expect(out).toMatch(/Throughput (is|too low:) [1-9]\d* writes\/s/);
     expect(out).not.toContain("Too many errors");
   });
 });
