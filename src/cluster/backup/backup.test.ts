@@ -42,7 +42,7 @@ async function* stream<T>(...items: T[]): AsyncGenerator<T> {
 }
 
 const settings: ClusterFile = {
-  ...{ format: 1, id: "0000000a", runDir: "/nonexistent", createdAt: "", runtime: "none", nodeName: "first" },
+  ...{ format: 1, id: "0000000a", runDir: "/dev/null/run", createdAt: "", runtime: "none", nodeName: "first" },
   ...{ podCidr: "10.244.0.0/16", serviceCidr: "10.96.0.0/12", clusterDomain: "cluster.local" },
 };
 

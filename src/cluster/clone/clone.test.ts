@@ -34,7 +34,7 @@ function newDir(): DataDir {
 
 const note = (): void => {};
 const settings: ClusterFile = {
-  ...{ format: 1, id: "0000000a", runDir: "/nonexistent", createdAt: "", runtime: "none", port: 6443, kubernetesVersion: "1.36" },
+  ...{ format: 1, id: "0000000a", runDir: "/dev/null/run", createdAt: "", runtime: "none", port: 6443, kubernetesVersion: "1.36" },
   ...{ podCidr: "10.244.0.0/16", serviceCidr: "10.96.0.0/12", clusterDomain: "cluster.local" },
 };
 

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { logger } from "../../platform/log.ts";
+import { systemDirectories, which } from "../../platform/runtime/which.ts";
 import { SecurityProfile_ProfileType as Type } from "../../rpc/gen/cri/runtime_pb.ts";
 import { lacks } from "../../testing/needs.ts";
 import { AppArmor, defaultProfile, globsExcept, removeProfile } from "./apparmor.ts";
@@ -23,7 +24,8 @@ test("processes may signal and trace each other when the profile is stacked on t
   for (const rule of ["signal (send", "ptrace"]) expect(labels.map((l) => allows(rule, l))).toEqual([true, true, true, false, false]);
 });
 
-const parser = Bun.which("apparmor_parser");
+// It is in /usr/sbin, which an ordinary user's PATH may lack.
+const parser = which("apparmor_parser", ...systemDirectories) ?? null;
 
 test.skipIf(lacks("apparmor_parser"))("apparmor_parser reads the default profile", async () => {
   for (const text of [defaultProfile("a"), defaultProfile("a", "/usr/bin/some daemon")]) {
