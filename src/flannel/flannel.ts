@@ -2,6 +2,7 @@
 // to other hosts in line with their leases.
 import { type Settings, withDefaults } from "../api/options/settings.ts";
 import { formatNetwork, type Network } from "../api/rules/ip.ts";
+import { isInside } from "../network/kernel/routes.ts";
 import { Resync } from "../network/resync.ts";
 import { StaticTables } from "../network/static-tables.ts";
 import type { Component } from "../platform/component.ts";
@@ -13,6 +14,7 @@ import { type DeviceNames, makeBackend } from "./backend.ts";
 import { Host } from "./host.ts";
 import type { InterfaceSelector } from "./interface.ts";
 import { type TableNames, type TrafficOptions, trafficTables } from "./masquerade.ts";
+import { subnetsOutside } from "./model/peers.ts";
 import type { Backend, ExternalInterface, Lease, NetworkConfig, SubnetManager } from "./model/types.ts";
 import { flannelOptions } from "./settings.ts";
 import { readSubnetFile, writeSubnetFile } from "./subnets/mod.ts";
@@ -44,6 +46,7 @@ interface Session {
   external: ExternalInterface;
   backend: Backend;
   ownLease: Lease;
+  networks: readonly Network[];
   traffic: StaticTables;
   /** The CIDRs to accept in the host's firewall. Empty with EnableNFTables, where flannel uses only its own tables. */
   firewallNetworks: readonly Network[];
@@ -69,6 +72,8 @@ export class Flannel implements Component {
   readonly #stopping = new AbortController();
   #notReadyReason: string | undefined = "waiting for the network configuration";
   #backend: Backend | undefined;
+  /** The peers' subnets outside the network, at the last sync. */
+  #outsideSubnets: readonly Network[] = [];
   #running: Promise<void> = Promise.resolve();
   /** The last sync error of each part (routes, nftables, firewall). */
   readonly #lastErrors = new Map<string, string>();
@@ -157,7 +162,7 @@ export class Flannel implements Component {
       await this.#host.deleteRoutes(this.#staleNetworks(networks));
       writeSubnetFile(subnetFile, config, ownLease, backend.mtu, this.#traffic?.masquerade ?? false);
       this.#notReadyReason = undefined;
-      return { external, backend, ownLease, traffic, firewallNetworks };
+      return { external, backend, ownLease, networks, traffic, firewallNetworks };
     } catch (error) {
       await backend.stop();
       throw error;
@@ -182,7 +187,7 @@ export class Flannel implements Component {
       if (await this.#host.isInterfaceUnchanged(session.external)) {
         const subnets = [session.ownLease.ipv4, session.ownLease.ipv6].filter((subnet) => subnet !== undefined);
         const blackholes = this.#options.blackhole ? await this.#host.addBlackholeRoutes(subnets) : [];
-        return peerLeases ? [...blackholes, ...(await session.backend.syncPeers(peerLeases))] : blackholes;
+        return peerLeases ? [...blackholes, ...(await this.#syncPeers(session, peerLeases))] : blackholes;
       }
       this.#log.warn("External interface changed; selecting it again", { interface: session.external.name });
       // Connections to etcd or the API server may use the old address, and the new one must be published.
@@ -223,6 +228,14 @@ export class Flannel implements Component {
         await session.backend.stop();
       }
     }
+  }
+
+  /** As in flanneld, every lease has a route while it exists. A backend deletes routes only inside the network. */
+  async #syncPeers({ backend, networks }: Session, peerLeases: readonly Lease[]): Promise<string[]> {
+    const outside = subnetsOutside(networks, peerLeases);
+    await this.#host.deleteRoutes(this.#outsideSubnets.filter((subnet) => !isInside(subnet, [...networks, ...outside])));
+    this.#outsideSubnets = outside;
+    return backend.syncPeers(peerLeases);
   }
 
   /** A failure is not fatal, because the firewall may already accept pod traffic. */

@@ -1,6 +1,6 @@
 // Extracts one IP family's peers from other hosts' leases.
 import { type Family, formatNetwork, type Network } from "../../api/rules/ip.ts";
-import { canonicalAddress } from "../../network/kernel/routes.ts";
+import { canonicalAddress, isInside } from "../../network/kernel/routes.ts";
 import type { Lease, LeaseAttributes } from "./types.ts";
 
 export interface Peer {
@@ -12,6 +12,10 @@ export interface Peer {
 }
 
 export const subnetOf = (lease: Lease, family: Family): Network | undefined => (family === "IPv4" ? lease.ipv4 : lease.ipv6);
+
+/** The leased subnets outside the configured networks: those of hosts that have not yet moved to a new configuration. */
+export const subnetsOutside = (networks: readonly Network[], leases: readonly Lease[]): Network[] =>
+  leases.flatMap(({ ipv4, ipv6 }) => [ipv4, ipv6].filter((subnet) => subnet !== undefined)).filter((subnet) => !isInside(subnet, networks));
 
 export const backendDataOf = (attributes: Partial<LeaseAttributes>, family: Family): unknown =>
   family === "IPv4" ? attributes.backendData : attributes.backendV6Data;

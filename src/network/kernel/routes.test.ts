@@ -26,6 +26,12 @@ describe("routes to other hosts' subnets", () => {
     expect(routeChanges(desired, found, scope)).toEqual([]);
   });
 
+  test("outside the network are added once", () => {
+    const desired = [over("10.5.2.0/24", "10.5.2.0")];
+    expect(routeChanges(desired, [], scope)).toEqual(["route replace 10.5.2.0/24 via 10.5.2.0 dev flannel.1 onlink protocol 107"]);
+    expect(routeChanges(desired, [listed("10.5.2.0/24", "10.5.2.0")], scope)).toEqual([]);
+  });
+
   test("are marked as flannel's on a shared device, by an atomic replace", () => {
     const foreign = { ...onLink, protocol: "boot" };
     const desired = [direct("10.244.3.0/24", "10.9.0.3"), direct("fd44:3::/64", "fd09::3")];

@@ -43,11 +43,14 @@ const formatRoute = (subnet: Network, r: ListedRoute) =>
 export interface RouteScope {
   /** Marks routes as the network's own (rtm_protocol). */
   protocol: string;
-  /** Routes outside these CIDRs are never touched. */
+  /** Routes outside these CIDRs are never touched, unless they are desired. */
   networks: readonly Network[];
   /** Devices that the pod network owns, together with all their routes into `networks`. */
   devices: readonly string[];
 }
+
+export const isInside = (subnet: Network, networks: readonly Network[]): boolean =>
+  networks.some((n) => n.prefix <= subnet.prefix && contains(n, { family: subnet.family, value: subnet.base }));
 
 /** Returns the `ip` commands that turn `found` into `desired`. */
 export function routeChanges(
@@ -55,12 +58,14 @@ export function routeChanges(
   found: readonly ListedRoute[],
   { networks, devices, protocol }: RouteScope,
 ): string[] {
+  const desiredKeys = new Set(desired.map(({ subnet }) => formatNetwork(subnet)));
   const bySubnet = new Map<string, { subnet: Network; listed: ListedRoute }[]>();
   for (const listed of found) {
     if (listed.table !== "main" || listed.protocol === "kernel") continue;
     const subnet = destination(listed.dst);
-    if (!subnet || !networks.some((n) => n.prefix <= subnet.prefix && contains(n, { family: n.family, value: subnet.base }))) continue;
+    if (!subnet) continue;
     const key = formatNetwork(subnet);
+    if (!desiredKeys.has(key) && !isInside(subnet, networks)) continue;
     bySubnet.set(key, [...(bySubnet.get(key) ?? []), { subnet, listed }]);
   }
   const changes: string[] = [];
