@@ -1,14 +1,13 @@
 // API Priority and Fairness: executes, queues or rejects each request (k8s.io/apiserver/pkg/util/flowcontrol).
 import type * as flowcontrol from "../../api/gen/flowcontrol/v1.ts";
 import { tooManyRequests } from "../../api/status.ts";
-import { labelText } from "../../platform/metrics.ts";
 import type { Attributes } from "../model/request.ts";
 import { allocate } from "./allocation.ts";
 import { danglingCondition, defaultLevels, defaultSchemas } from "./defaults.ts";
 import { SeatDemand } from "./demand.ts";
 import type { PriorityLevelState } from "./level.ts";
 import { matchesFlowSchema } from "./match.ts";
-import { FairnessMetrics } from "./metrics.ts";
+import { FairnessMetrics, type FlowLabels, flowLabels } from "./metrics.ts";
 import { type QueueRequest, QueueSet } from "./queues.ts";
 import { deal, flowHash } from "./shuffle-sharding.ts";
 
@@ -42,8 +41,7 @@ export interface Flow {
   readonly level: PriorityLevelState;
   /** The response headers that identify the FlowSchema and the priority level, as names and values. */
   readonly headers: readonly string[];
-  /** Metric labels. */
-  readonly labels: string;
+  readonly labels: FlowLabels;
   /** Queue indexes by flow distinguisher. */
   readonly hands: Map<string, readonly number[]>;
 }
@@ -123,7 +121,7 @@ export class FlowController {
     });
   }
 
-  #rejectRequest(labels: string, reason: string): Error {
+  #rejectRequest(labels: FlowLabels, reason: string): Error {
     this.metrics.recordRejection(labels, reason);
     return tooManyRequests("Too many requests, please try again later.", 1);
   }
@@ -131,7 +129,7 @@ export class FlowController {
   #occupySeats(
     level: PriorityLevelState,
     request: QueueRequest,
-    labels: string,
+    labels: FlowLabels,
     since: number,
     additionalLatency: number,
     isWatch: boolean,
@@ -192,7 +190,7 @@ export class FlowController {
         schema,
         level,
         headers: ["x-kubernetes-pf-flowschema-uid", uids[0], "x-kubernetes-pf-prioritylevel-uid", uids[1]],
-        labels: labelText({ priority_level: level.name, flow_schema: schema.metadata.name! }),
+        labels: flowLabels(level.name, schema.metadata.name!),
         hands: new Map(),
       };
     });

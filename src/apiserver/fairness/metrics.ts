@@ -4,6 +4,26 @@ import type { PriorityLevelState } from "./level.ts";
 const PREFIX = "apiserver_flowcontrol";
 const waits = [0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 15, 30];
 
+/** The labels of one flow's series. They are formatted once, and not for each request. */
+export interface FlowLabels {
+  readonly flow: string;
+  readonly executed: string;
+  readonly timedOut: string;
+  readonly regular: string;
+  readonly watch: string;
+}
+
+export function flowLabels(level: string, schema: string): FlowLabels {
+  const flow = labelText({ priority_level: level, flow_schema: schema });
+  return {
+    flow,
+    executed: `execute="true",${flow}`,
+    timedOut: `execute="false",${flow}`,
+    regular: `${flow},type="regular"`,
+    watch: `${flow},type="watch"`,
+  };
+}
+
 /** Flow control metrics, with upstream's names (k8s.io/apiserver/pkg/util/flowcontrol/metrics). */
 export class FairnessMetrics {
   /** The fraction of its target that an unconstrained level gets. */
@@ -51,28 +71,28 @@ export class FairnessMetrics {
   ).map(([name, help, value]) => ({ gauge: this.#set.gauge(`${PREFIX}_${name}`, help), value }));
 
   /** @param change 1 when a request enters a queue, -1 when it leaves it, and 0 for one that does not wait */
-  addQueued(labels: string, seats: number, change: number): void {
-    this.#queued.inc(change, labels);
-    this.#queuedSeats.inc(change * seats, labels);
+  addQueued(labels: FlowLabels, seats: number, change: number): void {
+    this.#queued.inc(change, labels.flow);
+    this.#queuedSeats.inc(change * seats, labels.flow);
   }
 
-  addExecuting(labels: string, seats: number, change: 1 | -1): void {
-    this.#executing.inc(change, labels);
-    this.#executingSeats.inc(change * seats, labels);
+  addExecuting(labels: FlowLabels, seats: number, change: 1 | -1): void {
+    this.#executing.inc(change, labels.flow);
+    this.#executingSeats.inc(change * seats, labels.flow);
   }
 
   /** @param execute false if the request timed out in the queue */
-  observeWait(labels: string, seconds: number, execute: boolean): void {
-    if (execute) this.#dispatched.inc(1, labels);
-    this.#waits.observe(seconds, `execute="${execute}",${labels}`);
+  observeWait(labels: FlowLabels, seconds: number, execute: boolean): void {
+    if (execute) this.#dispatched.inc(1, labels.flow);
+    this.#waits.observe(seconds, execute ? labels.executed : labels.timedOut);
   }
 
-  observeExecution(labels: string, seconds: number, isWatch: boolean): void {
-    this.#executionSeconds.observe(seconds, `${labels},type="${isWatch ? "watch" : "regular"}"`);
+  observeExecution(labels: FlowLabels, seconds: number, isWatch: boolean): void {
+    this.#executionSeconds.observe(seconds, isWatch ? labels.watch : labels.regular);
   }
 
-  recordRejection(labels: string, reason: string): void {
-    this.#rejected.inc(1, `${labels},${labelText({ reason })}`);
+  recordRejection(labels: FlowLabels, reason: string): void {
+    this.#rejected.inc(1, `${labels.flow},${labelText({ reason })}`);
   }
 
   text(levels: Iterable<PriorityLevelState>): string {

@@ -20,8 +20,19 @@ export interface RequestLabels {
   scope: string;
 }
 
+const areSameLabels = (a: RequestLabels, b: RequestLabels): boolean =>
+  a.verb === b.verb &&
+  a.group === b.group &&
+  a.version === b.version &&
+  a.resource === b.resource &&
+  a.subresource === b.subresource &&
+  a.scope === b.scope;
+
 /** The series in which a completed request is recorded. */
 interface RequestSeries {
+  labels: RequestLabels;
+  code: number;
+  dryRun: string;
   counterLabels: string;
   duration: Series;
   sli: Series;
@@ -67,7 +78,7 @@ export class ApiMetrics {
   readonly #deprecated = this.#set.gauge("apiserver_requested_deprecated_apis", "1 for each deprecated API that has been requested.");
   readonly #objects = this.#set.gauge("apiserver_storage_objects", "Number of stored objects at the last check, by resource.");
   readonly #size = this.#set.gauge("apiserver_storage_size_bytes", "Size of the storage database file physically allocated in bytes.");
-  readonly #series = new Map<string, RequestSeries>();
+  readonly #seriesByResource = new Map<string, RequestSeries[]>();
 
   /** The count and total duration of completed requests, except long-running ones. */
   readonly total = { count: 0, seconds: 0 };
@@ -90,19 +101,22 @@ export class ApiMetrics {
 
   /** Cached, because formatting the labels is a measurable part of a small request. */
   #seriesOf(labels: RequestLabels, code: number, dryRun: string): RequestSeries {
-    const { verb, group, version, resource, subresource, scope } = labels;
-    const key = `${code} ${dryRun} ${verb} ${scope} ${group}/${version}/${resource}/${subresource}`;
-    const cached = this.#series.get(key);
+    const { verb, resource } = labels;
+    const known = this.#seriesByResource.get(resource) ?? [];
+    const cached = known.find((series) => series.code === code && series.dryRun === dryRun && areSameLabels(series.labels, labels));
     if (cached) return cached;
     const all = labelText({ ...labels, component: "apiserver" });
     const withDryRun = `${all},dry_run="${dryRun}"`;
     const series = {
+      labels,
+      code,
+      dryRun,
       counterLabels: `${withDryRun},code="${code}"`,
       duration: this.#duration.series(withDryRun),
       sli: this.#sliDuration.series(all),
       size: verb === "GET" || verb === "LIST" ? this.#sizes.series(all) : undefined,
     };
-    this.#series.set(key, series);
+    this.#seriesByResource.set(resource, [...known, series]);
     return series;
   }
 
@@ -128,7 +142,7 @@ export class ApiMetrics {
   /** Drops the series of a resource that is no longer served. */
   deleteResourceSeries(labels: Pick<RequestLabels, "group" | "version" | "resource">): void {
     this.#set.delete(labels);
-    this.#series.clear();
+    this.#seriesByResource.clear();
   }
 
   handshakeFailed(): void {

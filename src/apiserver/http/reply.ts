@@ -43,7 +43,8 @@ export class Reply extends Response {
   isCompressible = false;
 
   constructor(code: number, fields: Record<string, string | string[]>, payload?: Payload) {
-    super(null, { status: code === 101 ? 200 : code });
+    // Reading the options is a measurable part of a get, and 200 is the default. The Fetch API does not allow 101.
+    super(null, code === 200 || code === 101 ? undefined : { status: code });
     this.code = code;
     this.headerFields = fields;
     this.payload = payload;

@@ -1,4 +1,5 @@
 // Derives a request's RequestInfo, authorization attributes and metric labels from its method and URL.
+import type { Mutable } from "../../api/equal.ts";
 import { fieldRequirements } from "../../api/rules/selectors.ts";
 import { badRequest, StatusError } from "../../api/status.ts";
 import type { Attributes, UserInfo } from "../model/request.ts";
@@ -86,8 +87,11 @@ export function attributesOf(requestInfo: RequestInfo, method: string, user: Use
   const name = target.name ?? selector.find((r) => r.field === "metadata.name" && r.operator === "=")?.value;
   // A Namespace is authorized within its own namespace.
   const effectiveNamespace = namespace ?? (group === "" && resource === "namespaces" ? target.name : undefined);
-  const more = { ...(subresource && { subresource }), ...(effectiveNamespace && { namespace: effectiveNamespace }), ...(name && { name }) };
-  return { user, verb, path, resource: { group, version, resource, ...more } };
+  const attributes: Mutable<NonNullable<Attributes["resource"]>> = { group, version, resource };
+  if (subresource) attributes.subresource = subresource;
+  if (effectiveNamespace) attributes.namespace = effectiveNamespace;
+  if (name) attributes.name = name;
+  return { user, verb, path, resource: attributes };
 }
 
 const methods = new Set(["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "CONNECT", "OPTIONS", "TRACE"]);

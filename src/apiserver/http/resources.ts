@@ -56,12 +56,11 @@ const hasTable = (kind: Kind | undefined, subresource: string | undefined) =>
   subresource ? subresource === "status" || subresource === "scale" : !kind || kind.verbs.includes("list");
 
 /** Negotiates the response format. A transformed response, such as a Table, is not limited to the kind's formats. */
-async function negotiateFormat(
-  api: Api,
+function negotiateFormat(
   { incoming, query, target }: ResourceRequest,
   kind: Kind | undefined,
-  stream = false,
-): Promise<ResponseFormat> {
+  stream: boolean,
+): Pick<ResponseFormat, "negotiated" | "include"> {
   const { formats = allFormats } = kind ?? {};
   const transforms = hasTable(kind, target.subresource) ? metaTransforms : withoutTable;
   const negotiated = negotiate(incoming.header("accept"), { formats, transformFormats: allFormats, transforms, stream });
@@ -70,8 +69,7 @@ async function negotiateFormat(
   const { includeObject: include = "" } = decodeParameters(query, ["includeObject"]);
   if (negotiated.as?.kind === "Table" && !["", "None", "Metadata", "Object"].includes(include))
     throw badRequest(`unrecognized includeObject value: ${JSON.stringify(include)}`);
-  const encoder = await encoderOf(negotiated.format, negotiated.pretty);
-  return { negotiated, include: (include || "Metadata") as IncludeObject, encoder, version: api.registry.gates.version };
+  return { negotiated, include: (include || "Metadata") as IncludeObject };
 }
 
 /** Encodes a response body in a given format. */
@@ -109,9 +107,12 @@ export type VerbHandler = (api: Api, request: ResourceRequest, parsed: Parsed) =
 export async function handleResource(api: Api, request: ResourceRequest, handler: VerbHandler): Promise<Reply> {
   const { incoming, target, query, verb, warnings } = request;
   const { audit } = incoming;
-  // Another API server may already have reported the CRD as established.
-  if (!api.kind(target)) await api.whenServed(target);
-  const kind = api.kind(target);
+  let kind = api.kind(target);
+  if (!kind) {
+    // Another API server may already have reported the CRD as established.
+    await api.whenServed(target);
+    kind = api.kind(target);
+  }
   if (kind?.deprecated) {
     warnings.add(kind.deprecated);
     audit?.annotate("k8s.io/deprecated", "true");
@@ -201,7 +202,9 @@ async function parse(api: Api, request: ResourceRequest, kind: Kind | undefined,
   const isList = verb === "list" || verb === "deletecollection";
   const selection: ListOptions = verb === "watch" ? watchOptions(query) : isList ? listOptions(query) : {};
   const patch = verb === "patch" ? patchOf(request, patchTypesOf(kind!), api.registry.gates) : undefined;
-  const form = await negotiateFormat(api, request, kind, verb === "watch");
+  const { negotiated, include } = negotiateFormat(request, kind, verb === "watch");
+  const encoder = await encoderOf(negotiated.format, negotiated.pretty);
+  const form: ResponseFormat = { negotiated, include, encoder, version: api.registry.gates.version };
   const options = optionKinds[verb] && writeOptions(optionKinds[verb], query, incoming.header("user-agent") ?? "", patch?.type);
   return { kind, form, selection, patch, context: options ? { ...context, ...options } : context };
 }

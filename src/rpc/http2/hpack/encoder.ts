@@ -7,7 +7,15 @@ import { encodedLength, encode as huffmanEncode } from "./huffman.ts";
 import { entrySize, staticTable } from "./static.ts";
 
 /** Fields whose values rarely repeat. Indexing them would only evict useful entries. */
-const volatileNames = new Set(["content-length", "date", "etag", "grpc-message", "grpc-status-details-bin", "grpc-timeout", "traceparent"]);
+const volatileNames = new Set([
+  "audit-id",
+  "content-length",
+  "etag",
+  "grpc-message",
+  "grpc-status-details-bin",
+  "grpc-timeout",
+  "traceparent",
+]);
 /** Never-indexed fields (RFC 7541, section 7.1.3). */
 const secretNames = new Set(["authorization", "cookie", "proxy-authorization", "set-cookie"]);
 
