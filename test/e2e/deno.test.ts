@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { findProcesses } from "../../src/cluster/processes/find.ts";
 import { commandGroups } from "../../src/cmd/table.ts";
 import { freePorts } from "../../src/testing/ports.ts";
+import { eventually } from "../../src/testing/until.ts";
 import { ok, program, run, until } from "./support/cluster.ts";
 import { kubectlOnPath, onDeno, root } from "./support/tools.ts";
 
@@ -76,7 +77,7 @@ test("an edge function that may read no file serves a view of a cluster", async 
   const view = (...args: string[]) =>
     ok([kubectlOnPath(), `--server=http://127.0.0.1:${port}`, ...args], { env: { HOME: dir, KUBECONFIG: "" } });
   try {
-    expect(await until("the view", () => view("get", "pods", "-o", "name"))).toBe("pod/web-0\npod/web-1\n");
+    await eventually(async () => expect(await view("get", "pods", "-o", "name")).toBe("pod/web-0\npod/web-1\n"));
   } finally {
     serving.kill();
     await serving.exited;

@@ -106,7 +106,9 @@ describe.skipIf(lacks("root", "containerd", "runc", "mmdebstrap", "busybox", "do
 
     test("nodes and objects have kind's addresses, labels, taints and providerID", async () => {
       expect(await get("endpointslice kubernetes", "{..addresses[*]}:{..port}")).toBe(`${await addressOf("kind-control-plane")}:6443`);
-      expect(await get("node kind-control-plane", "{.spec.taints[*].key}")).toBe("node-role.kubernetes.io/control-plane");
+      await eventually(async () =>
+        expect(await get("node kind-control-plane", "{.spec.taints[*].key}")).toBe("node-role.kubernetes.io/control-plane"),
+      );
       expect(await get("nodes -l tier=edge", "{..providerID} {..capacity.pods}")).toBe("kind://docker/kind/kind-worker 42");
       expect(await get("-n kube-system configmap kubeadm-config", "{.data.ClusterConfiguration}")).toContain("podSubnet: 10.244.0.0/16");
       expect(await host.sh("kubectl cluster-info dump")).toContain("--service-cluster-ip-range=10.96.0.0/16");

@@ -7,6 +7,7 @@ import { buildWeb } from "../../scripts/web-build.ts";
 import { testPki } from "../../src/testing/certificates.ts";
 import { exhaustive, lacks } from "../../src/testing/needs.ts";
 import { freePorts } from "../../src/testing/ports.ts";
+import { eventually } from "../../src/testing/until.ts";
 import { ok, until } from "./support/cluster.ts";
 import { helm, kubectl135, nodeJsDirectory, root, wrangler } from "./support/tools.ts";
 import { serveInDeno, serveInWorkerd, workerdMemory } from "./support/web-runtimes.ts";
@@ -176,7 +177,7 @@ test.skipIf(lacks(join(nodeJsDirectory, "bin/node")))(
       killSignal: "SIGKILL",
     });
     const sh = (script: string): Promise<string> => ok(["sh", "-c", script], { env: shell });
-    expect(await until("wrangler", () => sh(getNodes!))).toMatch(/^simulated-2 +Ready/m);
+    await eventually(async () => expect(await sh(getNodes!)).toMatch(/^simulated-2 +Ready/m));
     const helmFlags = "--kube-apiserver=https://localhost:8787/k8s --kube-token=my-token --kube-insecure-skip-tls-verify";
     expect(await sh(`${helm()} --kubeconfig /dev/null ${helmFlags} install demo examples/chart --wait --timeout=100s`)).toContain(
       "deployed",

@@ -24,7 +24,8 @@ const OVERWRITE = "printf '#!/bin/sh\\nexec echo other\\n' 1<>dist/kubun";
 let root: string;
 
 const as = (uid: number): string[] => ["setpriv", `--reuid=${uid}`, `--regid=${uid}`, "--clear-groups"];
-const env = { PATH: "/usr/bin:/bin", HOME: "/nonexistent" };
+/** Not even root can create this home, so Bun leaves no cache on the machine. */
+const env = { PATH: "/usr/bin:/bin", HOME: "/proc/nonexistent" };
 const sh = (script: string, uid: number = OWNER): Promise<string> => mustRun([...as(uid), "sh", "-ec", script], { cwd: root, env });
 
 /** What the program printed, with "compiled" in front if the launcher said so. */
