@@ -32,6 +32,9 @@ export const canStart = (checks: readonly Check[]): boolean => checks.every((c) 
 
 const marks: Record<Finding["state"], string> = { ok: "✓", warning: "!", missing: "✗" };
 
+/** Picks the warnings of `renderChecks`, with their fix commands, out of a command's output. */
+export const warningsIn = (output: string): string => output.match(/^! .*\n( +→ .*\n)?/gm)?.join("") ?? "";
+
 /** Formats each check as one line, followed by a line with its fix command if it has one. */
 export function renderChecks(checks: readonly Check[]): string {
   const width = Math.max(0, ...checks.map((c) => rowTitle(c.name).length));

@@ -1,4 +1,5 @@
 // `kind create cluster`
+import { warningsIn } from "../../cluster/doctor/finding.ts";
 import { withFieldPath } from "../../cluster/kind/config/field-error.ts";
 import type { Translation } from "../../cluster/kind/config/translate.ts";
 import type { KindConfig } from "../../cluster/kind/config/types.ts";
@@ -55,7 +56,7 @@ async function create(values: FlagValues<typeof flags & typeof globalFlags>): Pr
   if (plan.usesSudo) log(" • Using sudo, because this cluster cannot run rootless here");
   try {
     const { stdout, stderr } = await startCluster(plan, { kubeconfig, verbosity: Math.min(values.verbosity, MAX_VERBOSITY) });
-    log((values.verbosity > 0 ? stdout : "") + withKindFieldNames(stderr, plan.fieldPaths));
+    log((values.verbosity > 0 ? stdout : warningsIn(stdout)) + withKindFieldNames(stderr, plan.fieldPaths));
   } catch (cause) {
     if (!values.retain) await deleteIfExists(name, kubeconfig).catch((error: Error) => log(error.message));
     const { message } = cause as Error;
