@@ -99,6 +99,15 @@ describe.skipIf(lacks(...containers, "sudo", "setpriv", "slirp4netns", "kubectl"
     expect(await user("kind get clusters; kubectl config current-context")).toBe("ci\nkind-ci\n");
   });
 
+  test("commands on a stopped cluster say how to start it", async () => {
+    await user('sudo "$(command -v kubun)" down --name ci --grace-period 0');
+    const notice = /cluster "ci" is stopped: start it with 'sudo \S+ up --detach --name ci'/;
+    expect(await failure("kind create cluster -n ci")).toMatch(notice);
+    for (const command of ["get clusters", "get nodes -n ci", "export kubeconfig -n ci"])
+      expect(await user(`kind ${command}`)).toMatch(notice);
+    expect(await user("kind get clusters 2>/dev/null")).toBe("ci\n");
+  });
+
   test("delete removes the contexts, can be repeated, and spares kubun's own clusters", async () => {
     await user("kubun up --detach --control-plane-only --name kind; kind export kubeconfig -n ci --kubeconfig exported");
     await user("kind delete clusters --all --kubeconfig exported; kind delete cluster -n ci; kind delete cluster; test ! -e exported");

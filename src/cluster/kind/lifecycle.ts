@@ -13,7 +13,7 @@ import { runsAsRoot } from "../model/remedy.ts";
 import type { SpecValues } from "../model/spec.ts";
 import { namedClusterDir, SYSTEM_STATE_DIR } from "../model/state-dir.ts";
 import { isRoot } from "../model/user.ts";
-import { findKindCluster, type KindCluster } from "./clusters.ts";
+import { findKindCluster, type KindCluster, stoppedNotice } from "./clusters.ts";
 import { type Translation, translate } from "./config/translate.ts";
 import type { KindConfig } from "./config/types.ts";
 import { createHostPaths } from "./host-paths.ts";
@@ -48,7 +48,10 @@ export async function reserveName(name: string): Promise<Disposable> {
   await once(lock, "listening").catch((error: NodeJS.ErrnoException) => Promise.reject(error.code === "EADDRINUSE" ? existsError : error));
   if (!findByName(knownClusters(), name)) return { [Symbol.dispose]: () => void lock.close() };
   lock.close();
-  throw findKindCluster(name) ? existsError : new UsageError(`'kubun list' shows another cluster named ${name}: choose another --name`);
+  const existing = findKindCluster(name);
+  if (!existing) throw new UsageError(`'kubun list' shows another cluster named ${name}: choose another --name`);
+  const notice = stoppedNotice(existing);
+  throw notice ? new UsageError(`${existsError.message}\n${notice}`) : existsError;
 }
 
 /** Translates the configuration, and chooses between this user and sudo. Changes nothing. */

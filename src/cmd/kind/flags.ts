@@ -3,6 +3,7 @@ import { DEFAULT_NAME, findKindCluster, type KindCluster } from "../../cluster/k
 import { kubeconfigToExtend } from "../../cluster/kubeconfig/user-config.ts";
 import { setTargetCluster } from "../../cluster/model/remedy.ts";
 import { bool, type Command, type FlagTable, integer, optionalText, UsageError } from "../model/flags.ts";
+import { warnIfStopped } from "./log.ts";
 
 export const globalFlags = {
   quiet: { ...bool(false, "print nothing on standard error"), short: "q" },
@@ -28,5 +29,6 @@ export function existingCluster(flag: string | undefined): KindCluster {
   const found = findKindCluster(clusterName(flag));
   if (!found) throw new UsageError(`no nodes found for cluster "${clusterName(flag)}"; 'kind get clusters' lists the names for --name`);
   setTargetCluster(found.dir);
+  warnIfStopped(found);
   return found;
 }

@@ -2,14 +2,15 @@
 import { kindClusters, nodeNames } from "../../cluster/kind/clusters.ts";
 import { bool } from "../model/flags.ts";
 import { clusterName, nameFlag, subcommand } from "./flags.ts";
-import { log, printLines } from "./log.ts";
+import { log, printLines, warnIfStopped } from "./log.ts";
 
 export const clusters = subcommand({
   flags: {},
   async run() {
-    const names = kindClusters().map(({ name }) => name);
-    if (names.length === 0) log("No kind clusters found.");
-    printLines(names.sort());
+    const found = kindClusters();
+    if (found.length === 0) log("No kind clusters found.");
+    found.forEach(warnIfStopped);
+    printLines(found.map(({ name }) => name).sort());
   },
 });
 
@@ -17,7 +18,9 @@ export const nodes = subcommand({
   flags: { name: nameFlag, "all-clusters": { ...bool(false, "list the nodes of all clusters"), short: "A" } },
   async run({ name: flag, "all-clusters": isAll }) {
     const name = clusterName(flag);
-    const names = kindClusters().flatMap((each) => (isAll || each.name === name ? nodeNames(each) : []));
+    const found = kindClusters().filter((each) => isAll || each.name === name);
+    found.forEach(warnIfStopped);
+    const names = found.flatMap(nodeNames);
     if (names.length === 0) log(isAll ? "No kind nodes for any cluster." : `No kind nodes found for cluster "${name}".`);
     printLines(names);
   },

@@ -1,4 +1,5 @@
 // As in kind, standard output has only what scripts read. Messages go to standard error, unless --quiet is set.
+import { type KindCluster, stoppedNotice } from "../../cluster/kind/clusters.ts";
 
 let isQuiet = false;
 
@@ -8,6 +9,11 @@ export function setQuiet(quiet: boolean): void {
 
 export function log(message: string): void {
   if (!isQuiet && message) process.stderr.write(`${message.trimEnd()}\n`);
+}
+
+export function warnIfStopped(cluster: KindCluster): void {
+  const notice = stoppedNotice(cluster);
+  if (notice) log(`WARNING: ${notice}`);
 }
 
 export function printLines(lines: readonly string[]): void {
