@@ -1,5 +1,7 @@
 // `kind get kubeconfig` and `kind export kubeconfig`
+
 import type { KindCluster } from "../../cluster/kind/clusters.ts";
+import { USE_NODE_IMAGE } from "../../cluster/kind/config/field-error.ts";
 import { adminKubeconfig, readAdminAccess } from "../../cluster/kubeconfig/admin.ts";
 import { writeKubeconfig } from "../../cluster/kubeconfig/kubeconfig.ts";
 import { bool, UsageError } from "../model/flags.ts";
@@ -9,7 +11,7 @@ import { log } from "./log.ts";
 const internalFlag = { ...bool(false, ""), hidden: true };
 
 function checkExternal(isInternal: boolean): void {
-  if (isInternal) throw new UsageError("--internal is not supported: there is no Docker network; use the kubeconfig with --network=host");
+  if (isInternal) throw new UsageError(`--internal needs a Docker network: use the kubeconfig with --network=host, or ${USE_NODE_IMAGE}`);
 }
 
 export async function exportKubeconfig({ name, dir, cluster }: KindCluster, file: string | undefined): Promise<void> {

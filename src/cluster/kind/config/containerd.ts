@@ -5,7 +5,7 @@ import { applyMergePatch } from "../../../api/patch/merge.ts";
 import { parseToml } from "../../../platform/runtime/toml.ts";
 import { defaultConfigDirs, isLoopback } from "../../../runtime/images/registry-hosts.ts";
 import type { SpecDraft } from "./draft.ts";
-import { FieldError, withFieldPath } from "./field-error.ts";
+import { FieldError, USE_NODE_IMAGE, withFieldPath } from "./field-error.ts";
 import { type FieldChange, type Json, PatchedDocument } from "./patched-document.ts";
 import type { KindConfig } from "./types.ts";
 
@@ -73,19 +73,22 @@ export function translateContainerd(config: KindConfig, draft: SpecDraft): void 
     const registry = registries.get(domain) ?? { fieldPath, endpoints: [], tls: {} };
     if (field === "enable_cdi" && value === true) continue;
     if (field === "registry.config_path") {
-      if (
-        !String(value)
-          .split(":")
-          .every((dir) => defaultConfigDirs.includes(dir.replace(/\/$/, "")))
-      )
+      // An empty path lets containerd use the mirrors of this file, which kubun always does.
+      const dirs = String(value).split(":").filter(Boolean);
+      if (!dirs.every((dir) => defaultConfigDirs.includes(dir.replace(/\/$/, ""))))
         throw new FieldError(fieldPath, `must be ${defaultConfigDirs.join(" or ")}`);
     } else if (/^registry\.mirrors\.[^/]+\.endpoint$/.test(field))
       registries.set(domain, { ...registry, endpoints: withFieldPath(fieldPath, () => reachableEndpoints(domain, change, draft)) });
     else if (/^registry\.configs\.[^/]+\.tls\.(insecure_skip_verify|(ca|cert|key)_file)$/.test(field))
       registries.set(domain, { ...registry, tls: { ...registry.tls, [path.at(-1)!]: value } });
     else if (section === "debug" || TUNING.test(field)) draft.warn(fieldPath, "ignored: nodes do not run containerd");
-    else if (path[3] === "auth") throw new FieldError(fieldPath, "nodes have no registry credentials: use imagePullSecrets");
-    else throw new FieldError(fieldPath, "nodes do not run containerd, and take only its registry mirrors and TLS settings");
+    else if (path[3] === "auth")
+      throw new FieldError(fieldPath, "mount a Docker config at /var/lib/kubelet/config.json instead, or use imagePullSecrets");
+    else
+      throw new FieldError(
+        fieldPath,
+        `nodes do not run containerd, and take only its registry mirrors and TLS settings; ${USE_NODE_IMAGE}`,
+      );
   }
   for (const [domain, registry] of registries) {
     const nodePath = `${defaultConfigDirs[0]}/${domain === "*" ? "_default" : domain}/hosts.toml`;

@@ -3,6 +3,9 @@ import { UsageError } from "../../../api/options/usage-error.ts";
 /** Reports a setting that has no effect. `fieldPath` is its path in kind's file. */
 export type Warn = (fieldPath: string, message: string) => void;
 
+/** The remedy for what needs nodes that are Docker containers. */
+export const USE_NODE_IMAGE = "use the real kind with kubun's node image for that (docs/node-image.md)";
+
 /** A setting of kind's file that is invalid, or that kubun has no equivalent of. */
 export class FieldError extends UsageError {
   constructor(fieldPath: string, problem: string) {

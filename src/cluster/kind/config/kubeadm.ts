@@ -71,9 +71,19 @@ export function clusterRules(document: PatchedDocument, files: Omit<ControlPlane
     [/^proxy\.disabled$/, ({ value, fieldPath }) => value === true && draft.add("disable", "kube-proxy", fieldPath)],
     [/^(dns\.|etcd\.local\.)?image(Repository|Tag)$/, ignore(draft, "the components do not run from images")],
     [/^etcd\.local\./, ignore(draft, "etcd runs in the API server's process with its own settings, and has no metrics port")],
+    [/^(caC|c)ertificateValidityPeriod$/, ignore(draft, "the cluster renews its certificates itself")],
     [/^(clusterName|apiServer\.timeoutForControlPlane)$/, ignore(draft, "kubeadm does not run")],
   ];
 }
+
+/** A patch may repeat kind's own endpoint. */
+const endpointRule = (firstNode: string): Rule => [
+  /^controlPlaneEndpoint$/,
+  ({ value }) => {
+    const usual = `${firstNode}:6443`;
+    if (value !== usual) throw new Error(`must be ${usual}; to add a name to the API server's certificate, use apiServer.certSANs`);
+  },
+];
 
 export function nodeRules(node: NodeRegistration, draft: SpecDraft): Rule[] {
   async function addArguments(change: FieldChange): Promise<void> {
@@ -119,7 +129,10 @@ export function componentRules(key: "kubeletArgs" | "proxyArgs", draft: SpecDraf
       if (argument) draft.add(key, argument, change.fieldPath);
     }
   }
-  return [[/^/, addArguments]];
+  return [
+    [/^maxParallelImagePulls$/, ignore(draft, "pulls are not throttled")],
+    [/^/, addArguments],
+  ];
 }
 
 export async function translateChanges({ changes }: PatchedDocument, rules: readonly Rule[]): Promise<void> {
@@ -157,7 +170,8 @@ export async function translateKubeadm(
     // A node that joins downloads the cluster, kubelet and kube-proxy configurations, so only the first node's patches affect them.
     if (index > 0) continue;
     const cluster = documents.clusterConfiguration(apiVersion);
-    await translate(cluster, clusterRules(cluster, { ...directories, mounts: node.extraMounts ?? [] }, draft));
+    const files = { ...directories, mounts: node.extraMounts ?? [] };
+    await translate(cluster, [endpointRule(node.name), ...clusterRules(cluster, files, draft)]);
     await translate(documents.kubeletConfiguration(), componentRules("kubeletArgs", draft));
     await translate(documents.proxyConfiguration(), componentRules("proxyArgs", draft));
   }

@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import { MAX_NODE_NAME } from "../../../api/rules/node-name.ts";
 import type { NodeOverrides } from "../../model/per-node.ts";
 import type { SpecDraft } from "./draft.ts";
-import { FieldError } from "./field-error.ts";
+import { FieldError, USE_NODE_IMAGE } from "./field-error.ts";
 import type { KindConfig, KindMount, KindPortMapping, NamedNode } from "./types.ts";
 
 const ROLE = "node-role.kubernetes.io/control-plane";
@@ -52,7 +52,10 @@ const unsupportedPaths: readonly [path: RegExp, why: string][] = [
   [/^\/(var\/log\/(pods|containers)|etc\/cni|opt\/cni)(\/|$)/, "this directory of a node is in the data directory"],
   [/^\/etc\/kubernetes\/pki(\/(ca|sa|front-proxy-ca|apiserver)\.\w+)?$/, "the cluster creates its own keys and certificates"],
   [/^\/etc\/containerd(\/config\.toml)?$/, "nodes do not run containerd; mount /etc/containerd/certs.d for registries"],
-  [/^\/(usr\/(local\/)?bin\/kube(let|adm)|etc\/default\/kubelet|etc\/systemd\/.*)$/, "nodes run neither systemd nor upstream's programs"],
+  [
+    /^\/(usr\/(local\/)?bin\/kube(let|adm)|etc\/default\/kubelet|etc\/systemd\/.*)$/,
+    `nodes run neither systemd nor upstream's programs; ${USE_NODE_IMAGE}`,
+  ],
 ];
 
 export function translateMount(mount: KindMount, node: NodeRegistration, fieldPath: string, cwd: string, draft: SpecDraft): void {

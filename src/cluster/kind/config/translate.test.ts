@@ -134,6 +134,23 @@ describe("kubeadm patches", () => {
   });
 });
 
+test.each([
+  [patches("kind: KubeletConfiguration, maxParallelImagePulls: 10"), 1],
+  [patches("kind: ClusterConfiguration, certificateValidityPeriod: 87600h, caCertificateValidityPeriod: 87600h"), 2],
+  [patches("kind: ClusterConfiguration, controlPlaneEndpoint: 't-control-plane:6443'"), 0],
+  [containerd(`[${CRI}.registry]\nconfig_path = ""`), 0],
+])("%s is harmless, and changes no setting", async (fields, count) => {
+  const { values, warnings } = await translated(fields);
+  expect([values, warnings.length]).toEqual([(await translated("")).values, count]);
+});
+
+test("an error about one of many port mappings names their lists", async () => {
+  const mappings = (from: number) => Array.from({ length: 26 }, (_, i) => ({ containerPort: from + i, hostPort: from + i }));
+  const nodes = [{ extraPortMappings: mappings(8000) }, { role: "worker", extraPortMappings: mappings(9000) }];
+  const { fieldPaths } = await translated(`nodes: ${JSON.stringify(nodes)}`);
+  expect(fieldPaths.get("portMappings")).toBe("nodes[0].extraPortMappings or nodes[1].extraPortMappings");
+});
+
 test("mirrors become hosts.toml files, except the Docker network's name for a registry on localhost", async () => {
   const { values } = await translated(
     containerd(`[${CRI}.registry.mirrors."docker.io"]
@@ -167,9 +184,11 @@ test.each([
   ["featureGates: {Missing: true}", "featureGates: unrecognized feature gate"],
   [apiServer("extraArgs: {tracing-config-file: /a}"), "kubeadmConfigPatches[0]: apiServer.extraArgs.tracing-config-file: "],
   [apiServer("extraArgs: {token-auth-file: /etc/tokens}"), "token-auth-file: /etc/tokens does not come from the extraMounts"],
+  [patches("kind: ClusterConfiguration, controlPlaneEndpoint: 'lb.test:443'"), "controlPlaneEndpoint: must be t-control-plane:6443"],
   [apiServer("extraEnvs: [{name: A}]"), "apiServer.extraEnvs: kubun has no such setting"],
   [patches("kind: KubeletConfiguration, tracing: {endpoint: a}"), "kubeadmConfigPatches[0]: tracing: kubun has no such setting"],
   [containerd(`[${CRI}.containerd.runtimes.kata]\nruntime_type = "a"`), "kata.runtime_type: nodes do not run containerd"],
+  ["nodes: [{extraMounts: [{hostPath: a, containerPath: /etc/systemd/system/a.service}]}]", "kubun's node image"],
 ])("%s is refused by its path", async (fields, message) => {
   await expect(translated(fields)).rejects.toThrow(message);
 });

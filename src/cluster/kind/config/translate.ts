@@ -70,7 +70,14 @@ export async function translate(config: KindConfig, { name, image, fallbackVersi
   return translationOf(draft);
 }
 
+/** Several items are named by their list, because a file can have hundreds, and an error quotes the value that it is about. */
+function describeSources(sources: readonly string[]): string {
+  const distinct = [...new Set(sources)];
+  if (distinct.length === 1) return distinct[0]!;
+  return [...new Set(distinct.map((path) => path.replace(/\[\d+\]$/, "")))].join(" or ");
+}
+
 export function translationOf(draft: SpecDraft): Translation {
-  const fieldPaths = new Map(draft.sources.entries().map(([key, sources]) => [key, [...new Set(sources)].join(" or ")]));
+  const fieldPaths = new Map(draft.sources.entries().map(([key, sources]) => [key, describeSources(sources)]));
   return { values: draft.values, fieldPaths, warnings: [...draft.warnings] };
 }
