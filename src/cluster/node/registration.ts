@@ -74,7 +74,7 @@ export async function registerNode(api: ApiTransport, reader: ApiTransport, regi
   if (isAssigned(node)) return podCidrsOf(node);
   const assigned = await waitFor(api, nodes, name, isAssigned, { timeout: ASSIGN_TIMEOUT }).catch((cause: unknown) => {
     throw new Error(
-      `node ${name} got no pod CIDR: the cluster's --pod-cidr may have none left (${remedy(`kubectl describe node ${name}`)})`,
+      `node ${name} got no pod CIDR: the controller manager is overloaded or down, or the cluster's --pod-cidr has none left (${remedy(`kubectl describe node ${name}`)})`,
       {
         cause,
       },

@@ -98,7 +98,7 @@ export async function killCgroup(path: string, timeout = 5000): Promise<void> {
         if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
       }
     }
-    if (pids.length > 0) throw new Error(`processes in cgroup ${path} did not exit: ${pids.join(", ")}`);
+    if (pids.length > 0) throw new Error(`${pids.length} of the processes in cgroup ${path} did not exit, such as ${pids[0]}`);
   };
   await retry(kill, { interval: 5, timeout });
 }

@@ -84,7 +84,8 @@ function toArchivedImage(
   const config = parseConfig(configBytes);
   const count = config.rootfs.diff_ids.length;
   if (count !== layers.length) throw new Error(`an image in the archive has ${layers.length} layers, but its config lists ${count}`);
-  if (names.length === 0) throw new Error("the image in the archive has no name; name it with -t");
+  if (names.length === 0)
+    throw new Error("the image in the archive has no name; save it by its name, or name it with -t of 'kubun image import'");
   for (const name of names) parseReference(name);
   return { image: { config, configBytes, ...manifests, names }, layers };
 }
