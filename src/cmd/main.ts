@@ -13,7 +13,7 @@ import { installCrashHandlers } from "./crash-handler.ts";
 import { describeFailure } from "./model/failure.ts";
 import { mergeConfigFile, withConfigFlag } from "./model/flag-file.ts";
 import { parseFlags, UsageError } from "./model/flags.ts";
-import { helpText, terminalWidth } from "./model/help.ts";
+import { helpText, shortHelpText, terminalWidth } from "./model/help.ts";
 import { withProgressMessages } from "./model/working.ts";
 import { aliases, commandOf } from "./names.ts";
 import { fullOverview, shortOverview } from "./overview.ts";
@@ -79,7 +79,9 @@ async function run(words: readonly string[]): Promise<number> {
   if (rest.length === 1 && rest[0] === "--version" && !command.flags.version) return printVersions();
   const parsed = await mergeConfigFile(command, parseFlags(command, rest));
   if (parsed.help) {
-    process.stdout.write(helpText(command, terminalWidth(), commands));
+    // Scripts search the help for a flag, so a pipe gets all of it.
+    const isShort = command.everydayFlags && process.stdout.isTTY;
+    process.stdout.write(isShort ? shortHelpText(command, terminalWidth()) : helpText(command, terminalWidth(), commands));
     return 0;
   }
   checkCommandSupportsOs(row.name);

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { withConfigFlag } from "./model/flag-file.ts";
-import { helpText } from "./model/help.ts";
+import { helpText, shortHelpText } from "./model/help.ts";
 import { fullOverview, shortOverview } from "./overview.ts";
 import { commands } from "./table.ts";
 import up from "./up.ts";
@@ -13,6 +13,15 @@ test("the short help fits a terminal of 80 by 24, with the prompt below it", () 
   const lines = shortOverview(80).trimEnd().split("\n");
   expect(lines.length).toBeLessThan(24);
   expect(lines.filter((line) => line.length > 80)).toEqual([]);
+});
+
+test("the short help of up fits the same terminal, has only flags that exist, and says how to see all", () => {
+  const lines = shortHelpText(up, 80).trimEnd().split("\n");
+  expect(lines.length).toBeLessThan(24);
+  expect(lines.filter((line) => line.length > 80)).toEqual([]);
+  expect(Object.keys(up.flags)).toEqual(expect.arrayContaining(Object.keys(up.everydayFlags!)));
+  expect(lines).toContainEqual(expect.stringMatching(/^ +--nodes N +number of nodes/));
+  expect(lines.at(-1)).toBe("'kubun up --help | less' shows all flags.");
 });
 
 test("all help is wrapped to the terminal", async () => {

@@ -54,6 +54,16 @@ export default command({
       "Run only the control plane and simulated nodes, in the foreground and without root",
     ],
   ],
+  everydayFlags: {
+    name: "cluster name; adds the context kubun-NAME",
+    detach: "run in the background; return when ready",
+    nodes: "number of nodes",
+    "kubernetes-version": "minor version of Kubernetes, or latest",
+    config: "ClusterSpec, or configuration file of kind",
+    registry: "serve an image registry on localhost",
+    "control-plane-only": "run no node; does not need root",
+    "simulated-nodes": "number of nodes that run no containers",
+  },
   flags,
   settings: specSettings,
   async run(values, _args, given) {

@@ -122,8 +122,9 @@ async function save(archive: string, names: readonly string[], file: string, scr
 export default command({
   name: "image build",
   summary: "Builds an image from a directory and imports it into every node",
-  description: `A Dockerfile that only copies files and sets metadata needs no other program. For any other, kubun tries
-Docker, Podman and Buildah, in that order. If none is installed, kubun installs Buildah.
+  description: `A Dockerfile that only copies files and sets metadata needs no other program.
+For any other, kubun tries Docker, Podman and Buildah, in that order.
+If none is installed, kubun installs Buildah.
 Base images that the cluster has are not pulled.
 Without a Dockerfile, DIR becomes the image's root file system.`,
   usage: "DIR -t NAME",

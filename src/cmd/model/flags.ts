@@ -61,6 +61,8 @@ export interface Command<F extends FlagTable> {
   readonly description?: string;
   /** The common ways to call it, with what each does: ["kubun logs kubelet -f", "Follow the kubelet's log"]. Help lists their flags first. */
   readonly examples?: readonly (readonly [call: string, what: string])[];
+  /** The flags that help shows on a terminal, each with a description of one line. Without this, it shows all. */
+  readonly everydayFlags?: Readonly<Record<string, string>>;
   /** Flags of other tools, with the flag to suggest for each: { "--agents": "--nodes" }. They are not accepted. */
   readonly suggestions?: Readonly<Record<string, string>>;
   /**

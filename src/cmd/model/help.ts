@@ -65,13 +65,13 @@ export function commandLines(rows: readonly CommandEntry[], width: number, align
 
 type NamedFlag = readonly [name: string, flag: Flag<unknown>];
 
-function flagLines(flags: readonly NamedFlag[], width: number): string[] {
+function flagLines(flags: readonly NamedFlag[], width: number, maxColumn = Math.floor(width * 0.35)): string[] {
   const rows = flags.map(([name, f]) => {
     const left = `${f.short && f.short !== name ? `-${f.short}, ` : "    "}${name.length === 1 ? "-" : "--"}${name}${f.placeholder ? ` ${f.placeholder}` : ""}`;
     const defaultText = formatDefault(f);
     return [left, `${f.help}${defaultText === "" ? "" : ` (default ${defaultText})`}`] as const;
   });
-  const column = Math.min(Math.max(0, ...rows.map(([left]) => left.length)), MAX_FLAG_WIDTH, Math.floor(width * 0.35));
+  const column = Math.min(Math.max(0, ...rows.map(([left]) => left.length)), MAX_FLAG_WIDTH, maxColumn);
   return rows.flatMap(([left, text]) => {
     const isLong = left.length > column;
     return [...(isLong ? [left] : []), ...wrapAfter(`${(isLong ? "" : left).padEnd(column)}  `, text, width - INDENT)];
@@ -86,6 +86,18 @@ function flagSections({ flags, examples = [] }: AnyCommand, width: number): stri
   if (all.length <= MAX_UNSORTED_FLAGS || common.size === 0) return section("Flags", flagLines(all, width));
   const others = all.filter((entry) => !common.has(entry));
   return section("Common flags", flagLines([...common], width)) + section("Other flags", flagLines(others, width));
+}
+
+/** Help that fits one screen: the examples, the `everydayFlags`, and how to see the others. */
+export function shortHelpText({ name, summary, flags, examples = [], everydayFlags = {} }: AnyCommand, width: number): string {
+  const calls = examples.flatMap(([call]) => shellLines(call, width - INDENT));
+  const everyday = Object.entries(everydayFlags).map(([flagName, help]): NamedFlag => [flagName, { ...flags[flagName]!, help }]);
+  return [
+    paragraph(summary, width),
+    section("Examples", calls),
+    section("Everyday flags", flagLines(everyday, width, Math.floor(width / 2))),
+    paragraph(`\n'kubun ${displayName(name)} --help | less' shows all flags.`, width),
+  ].join("");
 }
 
 /** @param commands the command table, for aliases and subcommands */
