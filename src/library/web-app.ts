@@ -8,8 +8,12 @@ import type { Cluster } from "./web-cluster.ts";
 const appRules: OptionRules<AppOptions> = { types: { token: ["string", "boolean"], user: "function" }, critical: ["token", "user"] };
 
 /**
- * Returns a Hono app that serves a cluster's Kubernetes API and gRPC-Web services. Export it from a worker, or mount it with
- * `app.route("/k8s", createApp(cluster, { token }))`.
+ * Returns a Hono app that serves a cluster's Kubernetes API and gRPC-Web services. Export it from a worker, or mount it:
+ *
+ * ```ts
+ * const cluster = await Cluster.start({ nodes: 3, simulated: true });
+ * export default new Hono().route("/k8s", createApp(cluster, { token }));
+ * ```
  * @param cluster a cluster, or a function that starts one at the first request. After a failed start, the next request calls it again
  * @throws TypeError without a valid `token` option
  */

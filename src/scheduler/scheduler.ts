@@ -60,7 +60,14 @@ const MAX_BINDINGS = 128;
 /** Milliseconds that the loop runs before it yields to the event loop. */
 const TIME_SLICE = 5;
 
-/** kube-scheduler: binds pending pods to nodes, from `start` until `stop`. */
+/**
+ * kube-scheduler: binds pending pods to nodes, from `start` until `stop`.
+ *
+ * ```ts
+ * const scheduler = new Scheduler({ transport: client.transport, plugins: [prices] });
+ * await scheduler.start();
+ * ```
+ */
 export class Scheduler implements Component {
   readonly name = "kube-scheduler";
   readonly metrics: Metrics;
