@@ -12,7 +12,7 @@ import { needsRootToRun } from "../cluster/model/cluster-file.ts";
 import { parseClusterName } from "../cluster/model/cluster-name.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
 import { isRoot, isRootless } from "../cluster/model/owner.ts";
-import { remedy, startRemedy, storedCluster } from "../cluster/model/remedy.ts";
+import { remedy, setTargetCluster, startRemedy, storedCluster } from "../cluster/model/remedy.ts";
 import { checkMayChange, needsRoot } from "../cluster/model/sudo.ts";
 import { clusterTitle, kubernetesVersionLabel } from "../cluster/model/title.ts";
 import { isLinux } from "../platform/system.ts";
@@ -84,6 +84,8 @@ export default command({
     // Spawn the clone's main process now, so that it loads its modules while this process copies the data.
     using preloaded = start && isLinux ? preloadDetached(dir, 0) : undefined;
     for (const line of await cloneInto(source, dir, { name, at })) process.stdout.write(`${line}\n`);
+    // Finding the source made it the cluster that suggested commands name.
+    setTargetCluster(dir);
     // This is the re-executed process in the user namespace. Its parent starts the clone.
     if (isRootless()) return;
     if (!start)

@@ -64,7 +64,8 @@ test("the history survives kill -9, and a clone of an earlier time has its own c
     /created by kubernetes-admin.*updated by kubernetes-admin.*\n- {3}a: "1"\n\+ {3}a: "2"\n.*deleted by kubernetes-admin/s,
   );
 
-  await run("clone", dirOf("source"), dirOf("earlier"), `--at=${at}`);
+  const output = await run("clone", dirOf("source"), dirOf("earlier"), `--at=${at}`);
+  expect(output).toContain(`console --data-dir ${dirOf("earlier")}'`);
   const [theirs, own] = [await configOf("source"), await configOf("earlier")];
   const clone = connect(own);
   expect(await clone.get({ ...maps, name: "m" })).toMatchObject({ data: { a: "1" } });
