@@ -110,7 +110,7 @@ describe("the ranges in use on a machine", () => {
   });
 
   test("include the addresses of its DNS servers", () => {
-    expect(nameServers("# nameserver 10.0.0.1\nnameserver 10.96.0.53\nnameserver ::1\nsearch x\n nameserver\t10.1.1.1 \n")).toEqual([
+    expect(nameServers("# nameserver 10.0.0.1\nnameserver 10.96.0.53 # VPN\nnameserver ::1\nsearch x\n nameserver\t10.1.1.1 \n")).toEqual([
       "10.96.0.53",
       "10.1.1.1",
     ]);

@@ -49,7 +49,7 @@ export function cidrsUsedByRoutes(routes: readonly Route[]): UsedCidr[] {
 
 /** The DNS servers in a resolv.conf. */
 export const nameServers = (resolvConf: string): string[] =>
-  [...resolvConf.matchAll(/^\s*nameserver\s+(\d+\.\d+\.\d+\.\d+)\s*$/gm)].map((m) => m[1]!);
+  [...resolvConf.matchAll(/^\s*nameserver\s+(\d+\.\d+\.\d+\.\d+)(?!\S)/gm)].map((m) => m[1]!);
 
 /** Returns the IPv4 address in a proxy URL, or undefined if the URL uses a hostname. */
 const proxyAddress = (url: string | undefined): string | undefined =>

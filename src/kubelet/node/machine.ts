@@ -41,7 +41,7 @@ export function hugePagesIn(directory: string): HugePages {
 }
 
 export function readMachineInfo(version: KubernetesVersion = DEFAULT_VERSION): Machine {
-  const osRelease = read("/etc/os-release") ?? "";
+  const osRelease = read("/etc/os-release") ?? read("/usr/lib/os-release") ?? "";
   const machineID = read("/etc/machine-id") ?? read("/var/lib/dbus/machine-id") ?? "";
   const swap = Number(/^SwapTotal:\s+(\d+) kB/m.exec(read("/proc/meminfo") ?? "")?.[1] ?? 0) * 1024;
   return {

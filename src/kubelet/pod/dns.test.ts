@@ -109,6 +109,16 @@ test("resolv.conf's search domain '.' is dropped, and its options lines are merg
   });
 });
 
+test.each<[text: string, servers: string[], searches: string[]]>([
+  ["search a.test b.test\ndomain c.test", [], ["a.test", "b.test"]],
+  ["domain c.test", [], []],
+  ["search a.test\nsearch .", [], []],
+  ["#nameserver 192.0.2.1\n; nameserver 192.0.2.2\n  # search a.test", [], []],
+  ["\tnameserver\t192.0.2.1 192.0.2.2 # two\r\nsearch a.test\r\n", ["192.0.2.1"], ["a.test"]],
+])("as upstream, the resolv.conf %j has the servers %j and the search domains %j", (text, servers, searches) => {
+  expect(parseResolvConf(text)).toEqual({ servers, searches, options: [] });
+});
+
 test.each([
   ["127.0.0.11", false, false, "192.0.2.1"],
   ["127.0.0.11", true, false, "127.0.0.11"],

@@ -26,16 +26,16 @@ export interface DnsSettings {
 /** Keeps the last value of each option, such as "ndots:2". */
 const mergeOptions = (options: readonly string[]): string[] => [...new Map(options.map((o) => [o.split(":")[0], o])).values()];
 
-/** Parses the text of a resolv.conf. As upstream, it drops the search domain ".", with which musl 1.2.3 resolves nothing. */
+/**
+ * Parses the text of a resolv.conf as upstream's kubelet does. It drops the search domain ".", with which musl 1.2.3 resolves nothing,
+ * ignores `domain`, and knows only comments that fill a line.
+ */
 export function parseResolvConf(text: string): DnsConfig {
   const config: DnsConfig = { servers: [], searches: [], options: [] };
   for (const line of text.split("\n")) {
-    const [word, ...rest] = line
-      .replace(/[#;].*$/, "")
-      .trim()
-      .split(/\s+/);
+    const [word, ...rest] = line.trim().split(/\s+/);
     if (word === "nameserver" && rest[0]) config.servers.push(rest[0]);
-    else if (word === "search" || word === "domain") config.searches = rest.filter((s) => s !== ".").map((s) => s.replace(/\.$/, ""));
+    else if (word === "search") config.searches = rest.filter((s) => s !== ".").map((s) => s.replace(/\.$/, ""));
     else if (word === "options") config.options = mergeOptions([...config.options, ...rest]);
   }
   return config;
