@@ -1,9 +1,11 @@
-// A cluster whose data is behind a symbolic link, in a directory with an awkward name, beside the user's own files.
+// A cluster whose data is behind a symbolic link, in a directory with an awkward name and a default ACL, beside the user's own files.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setXattr } from "../../src/platform/ffi.ts";
 import { mountsUnder } from "../../src/platform/linux/mount.ts";
+import { eventually } from "../../src/testing/until.ts";
 import { kubun, ok, TestCluster, until } from "./support/cluster.ts";
 import { BOX, buildBox } from "./support/images.ts";
 import { kubectlOnPath } from "./support/tools.ts";
@@ -13,8 +15,12 @@ const disk = join(place, `disk é:,\\%20#'"$HOME\n-x`);
 const mine = join(place, "mine");
 let cluster: TestCluster;
 
+/** What `setfacl -dm u:1001:rwx` sets on a directory with mode 755: a version, and the tag, permissions and ID of each entry. */
+const DEFAULT_ACL = "02000000 01000700ffffffff 02000700e9030000 04000500ffffffff 10000700ffffffff 20000500ffffffff";
+
 beforeAll(async () => {
   mkdirSync(disk);
+  setXattr(disk, "system.posix_acl_default", Buffer.from(DEFAULT_ACL.replaceAll(" ", ""), "hex"));
   mkdirSync(join(mine, "sub/deep"), { recursive: true });
   for (const file of ["file", "sub/file", "sub/deep/file"]) writeFileSync(join(mine, file), "theirs");
   symlinkSync(disk, join(place, "link"));
@@ -58,6 +64,33 @@ test("the line that `up` prints points a shell at the cluster", async () => {
   const said = await cluster.start();
   const script = `${said.slice(said.indexOf("export KUBECONFIG="))}"$0" get nodes -o name`;
   expect(await ok(["sh", "-c", script, kubectlOnPath()])).toStartWith("node/");
+});
+
+test("neither the default ACL nor the umask reaches a container", async () => {
+  const script = `umask; umask 077
+    for dir in /work /claimed /; do echo >$dir/new; busybox stat -c %a $dir/new; done
+    busybox stat -c %a / /work
+    echo user:x:1000:1000::/:/bin/sh >/etc/passwd; echo user:x:1000: >/etc/group; busybox chmod 644 /etc/passwd /etc/group
+    busybox su user -c 'echo >/work/theirs && echo written'`;
+  const volumes = [
+    { name: "work", emptyDir: {} },
+    { name: "claimed", persistentVolumeClaim: { claimName: "modes" } },
+  ];
+  const volumeMounts = volumes.map(({ name }) => ({ name, mountPath: `/${name}` }));
+  const containers = [{ name: "c", image: BOX, command: ["sh", "-c", script], volumeMounts }];
+  const metadata = { name: "modes" };
+  const items = [
+    {
+      apiVersion: "v1",
+      kind: "PersistentVolumeClaim",
+      metadata,
+      spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Mi" } } },
+    },
+    { apiVersion: "v1", kind: "Pod", metadata, spec: { restartPolicy: "Never", containers, volumes } },
+  ];
+  await cluster.kubectl(["create", "-f", "-"], { stdin: JSON.stringify({ apiVersion: "v1", kind: "List", items }) });
+  await eventually(async () => expect(await cluster.kubectl(["logs", "modes"])).toBe("0022\n600\n600\n600\n755\n777\nwritten\n"));
+  await cluster.kubectl(["delete", "pod/modes", "pvc/modes", "--timeout=100s"]);
 });
 
 test("pods run, end and go, and the user's files stay", async () => {

@@ -5,7 +5,9 @@ import { dirname } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { checkSyscall, libc } from "../../platform/ffi.ts";
 import { tryLockDirectory } from "../../platform/file-lock.ts";
+import { removeDefaultAcl } from "../../platform/linux/acl.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
+import { isLinux } from "../../platform/system.ts";
 import { createStore, singleMemberCluster } from "../../store/backup/create.ts";
 import { replicaDir } from "../control-plane/high-availability.ts";
 import { markEtcdScalingUp } from "../control-plane/store-growth.ts";
@@ -128,6 +130,7 @@ export async function createCluster(dir: DataDir, prepare: () => Promise<Prepare
   if (!lock) throw new UsageError(`another 'kubun restore' or 'kubun clone' is writing to ${dir.path}`);
   checkEmpty(dir);
   await removeUnfinished(dir);
+  if (isLinux) removeDefaultAcl(dir.path);
   mkdirSync(dir.file(RESTORE_MARKER));
   try {
     const draft = await prepare();

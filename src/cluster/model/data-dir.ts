@@ -19,10 +19,12 @@ import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { readText, writeAtomic, writeDurable } from "../../platform/files.ts";
+import { removeDefaultAcl } from "../../platform/linux/acl.ts";
 import { openWithoutLinks } from "../../platform/linux/secure-join.ts";
 import { identifyProcess } from "../../platform/process.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
+import { isBun } from "../../platform/runtime/name.ts";
 import { isLinux } from "../../platform/system.ts";
 import { type ClusterFile, type RunState, roleOf } from "./cluster-file.ts";
 import { FORMAT, formatOf } from "./format.ts";
@@ -137,6 +139,7 @@ export class DataDir {
         throw new UsageError(
           `--data-dir ${this.path} is not empty and holds no cluster (${others.slice(0, 3).join(", ")}): choose another directory`,
         );
+      if (isLinux && isBun) removeDefaultAcl(this.path);
     } catch (e) {
       if (e instanceof UsageError) throw e;
       throw new UsageError(`--data-dir ${this.path} can't be used: ${(e as Error).message}`);

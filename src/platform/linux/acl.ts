@@ -1,12 +1,16 @@
 // Uses POSIX ACLs to share a file with exactly one user besides its owner (acl(5)).
 import { chmodSync, chownSync, statSync } from "node:fs";
-import { checkSyscall, cstring, Errno, errno, getXattr, libc, listXattrs, ptr } from "../ffi.ts";
+import { checkSyscall, cstring, Errno, errno, getXattr, libc, listXattrs, ptr, setXattr } from "../ffi.ts";
 
 /** From linux/posix_acl.h and posix_acl_xattr.h. */
 const Tag = { owner: 0x01, user: 0x02, group: 0x04, mask: 0x10, other: 0x20 } as const;
 const ACCESS = "system.posix_acl_access";
+const DEFAULT = "system.posix_acl_default";
 const VERSION = 2;
 const NO_ID = 0xffff_ffff;
+
+/** An ACL without entries. Setting it removes the ACL. */
+export const EMPTY_ACL: Uint8Array = Uint8Array.of(VERSION, 0, 0, 0);
 
 /** The value of system.posix_acl_access for a file that only its owner and one user can use. Permissions are rwx bits. */
 function encodeAcl(ownerPermissions: number, uid: number, permissions: number): Buffer {
@@ -53,4 +57,11 @@ export function allowUser(handle: string, uid: number, permissions: number): voi
   if (result === 0 || errno() !== Errno.ENOTSUP) return void checkSyscall(result, "setting an ACL");
   chmodSync(handle, mode & 0o1700);
   chownSync(handle, uid, -1);
+}
+
+/** Makes new files in a directory get the modes that they are created with. A default ACL would override those, and the umask. */
+export function removeDefaultAcl(directory: string): void {
+  // The calls do not follow a symbolic link at the end of a path.
+  const path = `${directory}/.`;
+  if (listXattrs(path).includes(DEFAULT)) setXattr(path, DEFAULT, EMPTY_ACL);
 }

@@ -14,6 +14,7 @@ import {
   symlinkSync,
 } from "node:fs";
 import { checkSyscall, cstring, getXattr, libc, listXattrs, ptr, SystemError, setFileTimes, setXattr } from "../../platform/ffi.ts";
+import { EMPTY_ACL } from "../../platform/linux/acl.ts";
 import { bytesOf, toByteString } from "./bytes.ts";
 
 /** Paths in this file are byte strings (bytes.ts). */
@@ -35,9 +36,6 @@ function copyAttributes(from: Buffer, stats: BigIntStats, to: Buffer): void {
   if (!stats.isSymbolicLink()) chmodSync(to, Number(stats.mode) & 0o7777);
   setFileTimes(to, stats.mtimeNs);
 }
-
-/** An ACL without entries (version 2). Setting it removes the ACL. */
-const EMPTY_ACL = Uint8Array.of(2, 0, 0, 0);
 
 /** Creates a layer's `diff`, which passes nothing of the directories above it on to files that other clusters may get. */
 export function makeLayerRoot(path: string): void {
