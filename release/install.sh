@@ -78,7 +78,7 @@ main() {
   [ ! -d "$dir/kubun" ] || fail "$dir/kubun is a directory: choose another --dir"
 
   # Next to the destination, so that a rename replaces it, even while the old kubun is running.
-  mkdir -p -- "$dir" && scratch=$(mktemp -d "$dir/.kubun-XXXXXX") || fail "cannot write to $dir: use sudo, or choose another --dir"
+  scratch=$(mkdir -p -- "$dir" && mktemp -d "$dir/.kubun-XXXXXX") || fail "cannot write to $dir: use sudo, or choose another --dir"
   trap 'rm -rf "$scratch"' EXIT
   trap 'exit 1' HUP INT TERM
 

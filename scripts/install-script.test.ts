@@ -1,6 +1,6 @@
 // release/install.sh against a local server, with shell scripts in place of the executables.
 import { afterAll, describe, expect, test } from "bun:test";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { run } from "../src/platform/process.ts";
@@ -27,14 +27,14 @@ afterAll(async () => {
 });
 
 /** Installs over an older kubun, on a machine for which `uname` prints these words. */
-async function install(release: string, system: string, machine: string) {
+async function install(release: string, system: string, machine: string, path = process.env.PATH) {
   const tools = mkdtempSync(join(scratch, "tools-"));
   const dir = join(tools, "my bin");
   mkdirSync(dir);
   writeFileSync(join(dir, "kubun"), "old");
   writeFileSync(join(tools, "uname"), `#!/bin/sh\nif [ $1 = -s ]; then echo ${system}; else echo ${machine}; fi\n`, { mode: 0o755 });
   const command = ["sh", join(import.meta.dirname, "../release/install.sh"), "--url", `${server.url}${release}/`, `--dir=${dir}`];
-  const result = await run(command, { env: { PATH: `${tools}:${process.env.PATH}` } });
+  const result = await run(command, { env: { PATH: `${tools}:${path}` } });
   expect(readdirSync(dir)).toEqual(["kubun"]);
   return { ...result, installed: readFileSync(join(dir, "kubun"), "utf8") };
 }
@@ -60,4 +60,12 @@ describe.skipIf(lacks("curl"))("install.sh", () => {
     const { code, stderr, installed } = await install(release, system, machine);
     expect([code, stderr, installed]).toEqual([1, expect.stringContaining(message), "old"]);
   });
+});
+
+test.skipIf(lacks("busybox"))("install.sh needs only BusyBox's programs", async () => {
+  const applets = mkdtempSync(join(scratch, "busybox-"));
+  for (const name of "awk chmod cut grep mkdir mktemp mv rm sed sh sha256sum wget".split(" "))
+    symlinkSync(Bun.which("busybox")!, join(applets, name));
+  const { code, installed } = await install("v1", "Linux", "x86_64", applets);
+  expect([code, installed.replace("-musl", "")]).toEqual([0, contentOf("kubun-linux-x64")]);
 });
