@@ -9,7 +9,16 @@ export const which = (name: string, ...directories: string[]): string | undefine
   runtime.which(name, { PATH: [process.env.PATH ?? "", ...directories].join(":") }) ?? undefined;
 
 /** Where distributions install programs outside of an ordinary PATH. */
-export const systemDirectories = ["/usr/local/sbin", "/usr/sbin", "/sbin", "/usr/libexec/podman", "/usr/lib/podman", "/usr/libexec/crio"];
+export const systemDirectories = [
+  "/usr/local/sbin",
+  "/usr/sbin",
+  "/sbin",
+  "/usr/libexec/podman",
+  "/usr/lib/podman",
+  "/usr/libexec/crio",
+  // GitHub's runners have conmon here.
+  "/usr/local/lib/podman",
+];
 
 /** Appends the system directories to PATH: after `su`, and in cron jobs, PATH lacks the directories of nft, ip and runc. */
 export function extendPath(): void {
