@@ -14,6 +14,9 @@ WORKDIR /source
 COPY package.json package-lock.json .npmrc ./
 RUN npm install --omit=dev --ignore-scripts --no-audit --no-fund
 COPY . .
+# For `kubun version`, because the context has no .git: --build-arg COMMIT=$(git rev-parse HEAD)
+ARG COMMIT
+RUN [ -z "$COMMIT" ] || echo "$COMMIT" >release/commit
 ARG TARGETARCH
 RUN bin/bun scripts/release.ts --out /release --platform "linux-$(echo "$TARGETARCH" | sed s/amd64/x64/)"
 
@@ -40,7 +43,8 @@ RUN apt-get update \
 # The release calls amd64 "x64". A file that was downloaded has lost its mode.
 RUN --mount=type=bind,from=executable,source=/release,target=/release \
     install /release/entrypoint /usr/local/bin/entrypoint \
- && install "/release/kubun-linux-$(dpkg --print-architecture | sed s/amd64/x64/)" /usr/local/bin/kubun
+ && install "/release/kubun-linux-$(dpkg --print-architecture | sed s/amd64/x64/)" /usr/local/bin/kubun \
+ && mkdir -p /usr/share/doc/kubun && kubun licenses >/usr/share/doc/kubun/THIRD-PARTY-NOTICES.txt
 
 LABEL org.opencontainers.image.title=kubun
 ENV KUBUN_CLUSTER=/data/cluster KUBECONFIG=/data/cluster/admin.kubeconfig
@@ -70,6 +74,7 @@ RUN rm -rf /etc/systemd/system/*.wants /usr/lib/systemd/system/*.target.wants /u
 ARG KUBERNETES_VERSION=latest
 RUN --mount=type=bind,from=executable,source=/release,target=/release \
     install "/release/kubun-linux-$(dpkg --print-architecture | sed s/amd64/x64/)" /usr/local/bin/kubun \
+ && mkdir -p /usr/share/doc/kubun && kubun licenses >/usr/share/doc/kubun/THIRD-PARTY-NOTICES.txt \
  && ln -s kubun /usr/local/bin/kubeadm \
  && ln -s kubun /usr/local/bin/crictl \
  && mkdir /kind \

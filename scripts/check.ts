@@ -10,6 +10,7 @@ const checks: [title: string, ...command: string[]][] = [
   ["generated code", process.execPath, "scripts/generate.ts", "--check"],
   ["dependency directions", process.execPath, "scripts/check-imports.ts"],
   ["unused code", process.execPath, "node_modules/knip/bin/knip-bun.js", "--config=scripts/knip.jsonc", "--no-progress"],
+  ["third-party notices", process.execPath, "scripts/check-notices.ts"],
   ["options", process.execPath, "scripts/check-options.ts"],
   ["feature gates", process.execPath, "scripts/check-gates.ts"],
 ];

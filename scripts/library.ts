@@ -2,6 +2,8 @@
 // type declarations into `dist/types`. Bun imports the sources. npm runs this as part of `prepare`.
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
+import { commitOf } from "../src/cmd/executable/commit.ts";
+import { NOTICES_FILE, noticesOf } from "../src/cmd/executable/notices.ts";
 import { buildWeb } from "./web-build.ts";
 
 const root = join(import.meta.dirname, "..");
@@ -135,4 +137,6 @@ function needsTypes({ npm_command: command = "", INIT_CWD: startedIn = root } = 
 const [lib, types] = [join(root, "dist/lib"), join(root, "dist/types")];
 for (const dir of [lib, types]) rmSync(dir, { recursive: true, force: true });
 mkdirSync(lib, { recursive: true });
+writeFileSync(join(root, "dist/commit"), `${commitOf(root)}\n`);
+writeFileSync(join(root, "dist", NOTICES_FILE), noticesOf(root));
 await Promise.all([compileJavaScript(lib), compileCommonJs(lib), compileForWeb(), needsTypes() && compileTypes(types)]);

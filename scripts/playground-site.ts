@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { getMimeType } from "hono/utils/mime";
+import { NOTICES_FILE, noticesOf } from "../src/cmd/executable/notices.ts";
 import { renderManual } from "./manual-site.ts";
 import { buildWeb } from "./web-build.ts";
 
@@ -41,7 +42,7 @@ export async function buildPlayground(): Promise<SiteFiles> {
     // Browsers update their cache only if the service worker changes, so it must also change with index.html.
     banner: `// Build ${hashOf(page)}`,
   });
-  return new Map([...files, ...serviceWorker, ...renderManual()]);
+  return new Map([...files, ...serviceWorker, ...renderManual(), [`manual/${NOTICES_FILE}`, noticesOf(join(sourceDir, "../.."))]]);
 }
 
 export interface ServeOptions {

@@ -16,6 +16,8 @@ const KUBERNETES = /^Kubernetes v1\.35\.\d+\n$/;
 const rows: [line: string, code: number, says: RegExp][] = [
   ["--version", 0, all],
   ["version", 0, all],
+  ["version", 0, /\ncommit ([0-9a-f]{40}(-dirty)?|unknown)\nnote v1\.35\.\d+ is only a default: 'up --name' starts v1\.\d+\.\d+, /],
+  ["licenses", 0, /Apache License.*JavaScriptCore.*LGPL.*\nhono \d.*Permission is hereby granted/s],
   ["status --version", 0, all],
   ["kubelet --version", 0, KUBERNETES],
   ["kube-apiserver version", 0, KUBERNETES],

@@ -394,6 +394,11 @@ export const commandGroups: readonly Group[] = [
         summary: "Prints the versions of kubun and of the software that it replaces",
         load: async () => (await import("./version.ts")).default,
       },
+      {
+        name: "licenses",
+        summary: "Prints the licenses of kubun and of the software that it contains",
+        load: async () => (await import("./licenses.ts")).default,
+      },
     ],
   },
   {

@@ -111,6 +111,7 @@ describe.skipIf(lacks("chromium"))("the playground", () => {
     expect(links.map((path) => files.has(path))).toEqual([true, true]);
     expect(files.get("manual/docs/README.html")).toContain('href="tutorial.html"');
     expect(files.has("manual/docs/tutorial.html")).toBe(true);
+    expect(files.get("manual/THIRD-PARTY-NOTICES.txt")).toContain("\npreact ");
   });
 
   test("deploys, exposes, scales, updates to a bad image and rolls back without YAML, and shows the kubectl commands", async () => {

@@ -1,10 +1,12 @@
 // The package as a user gets it: installed into an empty directory, or as one executable without the repository, packages and Bun.
 
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
-import { copyFileSync, cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { linksOf, resolves } from "../../scripts/doc-links.ts";
 import { findProcesses } from "../../src/cluster/processes/find.ts";
+import { noticesOf } from "../../src/cmd/executable/notices.ts";
 import { exhaustive, lacks, type Need } from "../../src/testing/needs.ts";
 import { copyCheckout } from "./support/checkout.ts";
 import { ok, run, TestCluster, until } from "./support/cluster.ts";
@@ -129,6 +131,13 @@ for (const { title, install, start, needs = [] } of sources)
     mkdirSync(dir);
     await ok(install, { cwd: dir, env, timeout: 600_000 });
     expect(existsSync(join(dir, "node_modules/kubun/proto/kubun/cluster/v1/cluster.proto"))).toBe(true);
+    if (install.includes(file)) {
+      const packed = (path: string): string => readFileSync(join(dir, "node_modules/kubun", path), "utf8");
+      expect(packed("dist/commit")).toBe(readFileSync(join(checkout, "release/commit"), "utf8"));
+      expect(packed("dist/THIRD-PARTY-NOTICES.txt")).toContain("\nhono ");
+      const pages = linksOf("README.md", packed("README.md")).filter((link) => link.file.endsWith(".md"));
+      expect(pages.filter((link) => !resolves(join(dir, "node_modules/kubun"), link))).toEqual([]);
+    }
     if (install[0] === "npm") await useOnNode(dir);
     await using machine = await OwnMachine.boot();
     await runExample(["env", "-C", dir, ...start], join(dir, "node_modules/kubun/examples"), machine);
@@ -200,6 +209,8 @@ describe("npm run build", () => {
     writeFileSync(join(dir, "bunfig.toml"), 'preload = ["./missing.js"]\n');
     for (const name of ["package.json", "tsconfig.json"]) writeFileSync(join(dir, name), "{ broken");
     expect(await run(["./kubun", "version"], { cwd: dir })).toMatchObject({ code: 0, stderr: "" });
+    expect(await ok(["./kubun", "version"], { cwd: dir })).toContain(`\ncommit ${readFileSync(join(checkout, "release/commit"), "utf8")}`);
+    expect(await ok(["./kubun", "licenses"], { cwd: dir })).toBe(noticesOf(root));
     await using machine = await OwnMachine.boot();
     for (const sources of [checkout, root]) await machine.ok(["mount", "-t", "tmpfs", "none", sources]);
     const clean = ["env", "-i", "-C", dir, "PATH=/usr/sbin:/usr/bin:/sbin:/bin", `HOME=${dir}`];

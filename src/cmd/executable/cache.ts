@@ -8,7 +8,6 @@ import {
   chownSync,
   closeSync,
   constants,
-  existsSync,
   fsyncSync,
   futimesSync,
   lstatSync,
@@ -26,14 +25,13 @@ import { join, relative } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { tryLockDirectory } from "../../platform/file-lock.ts";
 import { readText, writeAtomic } from "../../platform/files.ts";
-import { mustRun, runSync } from "../../platform/process.ts";
+import { mustRun } from "../../platform/process.ts";
 import { BUN_LINK, bunRevision } from "../../platform/program.ts";
 import { sourcesIn } from "../../platform/program-files.ts";
-import { which } from "../../platform/runtime/which.ts";
 import { ExecutableChecksum } from "./checksum.ts";
+import { hasUncommittedChanges, sourceDirectories } from "./commit.ts";
 import { compile } from "./compile.ts";
 
-const sourceDirectories: readonly string[] = ["src", "wasm"];
 const manifests: readonly string[] = ["package.json", "package-lock.json"];
 
 /** How long to wait before recompiling sources that failed to compile, in milliseconds. Retrying every time would delay every command. */
@@ -74,7 +72,7 @@ export class ExecutableCache {
    * user cannot write it. Returns whether it is current. Throws if the compiler fails.
    */
   async refresh(): Promise<boolean> {
-    if (this.#canWrite()) return this.#update((hash) => !this.#hasJustFailed(hash) && !this.#hasUncommittedChanges());
+    if (this.#canWrite()) return this.#update((hash) => !this.#hasJustFailed(hash) && !hasUncommittedChanges(this.#root));
     if (!this.#isTrusted() || readText(this.#stamp) !== this.#hashInputs()) return false;
     // This user cannot record the result, and would read the executable at every command.
     return this.#checksum.matchesMetadata() || this.#checksum.matchesContent();
@@ -184,15 +182,5 @@ export class ExecutableCache {
 
   #hasJustFailed(hash: string): boolean {
     return readText(this.#failure) === hash && Date.now() - statSync(this.#failure).mtimeMs < RETRY_AFTER;
-  }
-
-  /**
-   * Whether tracked sources are modified. Ignores the manifests, which npm rewrites, and untracked files, which no committed source
-   * imports.
-   */
-  #hasUncommittedChanges(): boolean {
-    if (!existsSync(join(this.#root, ".git")) || !which("git")) return false;
-    const git = ["git", "-C", this.#root, "--git-dir=.git", "--work-tree=.", "--no-optional-locks"];
-    return runSync([...git, "status", "--porcelain", "--untracked-files=no", "--", ...sourceDirectories]).stdout !== "";
   }
 }

@@ -4,10 +4,12 @@ import { join } from "node:path";
 import { run } from "../../platform/process.ts";
 import { isExecutable, sourceFile } from "../../platform/program.ts";
 import { threadFiles } from "../../platform/threads.ts";
+import { commitOf } from "./commit.ts";
 import { removeSignature } from "./mach-o.ts";
+import { noticesOf } from "./notices.ts";
 
 /** The entry points: the main program and the worker threads. */
-const entries: readonly string[] = ["main.ts", ...threadFiles].map((file) => join("src", file));
+export const entries: readonly string[] = ["main.ts", ...threadFiles].map((file) => join("src", file));
 
 /**
  * Hashes of the code that a cluster uses, written by scripts/bytecode-order.ts. Bun places that code together, so fewer pages of the
@@ -49,7 +51,19 @@ export interface CompileOptions {
 /** Throws with the end of the compiler's output if it fails. */
 export async function compile(file: string, { root = sourceFile(".."), target }: CompileOptions = {}): Promise<void> {
   const cross = target ? [`--target=bun-${target.platform}`, `--compile-executable-path=${target.bun}`] : [];
-  const flags = ["--compile", ...bytecodeFlags, ...noAutoloadFlags, ...resolverFlags, WITHOUT_ADDON, ...cross, "--outfile", file];
+  const embedded = Object.entries({ kubunCommit: commitOf(root), kubunNotices: noticesOf(root) });
+  const defines = embedded.flatMap(([name, text]) => ["--define", `globalThis.${name}=${JSON.stringify(text)}`]);
+  const flags = [
+    "--compile",
+    ...bytecodeFlags,
+    ...noAutoloadFlags,
+    ...resolverFlags,
+    WITHOUT_ADDON,
+    ...defines,
+    ...cross,
+    "--outfile",
+    file,
+  ];
   // The result must not depend on which program happened to run kubun first.
   const env = { ...process.env, NODE_ENV: undefined, BUN_OPTIONS: undefined };
   const { code, stdout, stderr } = await run([process.execPath, "build", ...entries, ...flags], { cwd: root, env });
