@@ -65,6 +65,7 @@ async function runSteps(start: StartupContext): Promise<StatusSources> {
     server: plane.server,
     api: addons.api,
     controlPlane: start.statusComponents,
+    firewall: await machine.firewallOpened,
     members: async () => plane.machine?.status(),
     childComponents: async () => (await Promise.all([node?.components() ?? [], workers?.components() ?? []])).flat(),
   };

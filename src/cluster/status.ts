@@ -3,6 +3,7 @@
 import { join } from "node:path";
 import type * as core from "../api/gen/core/v1.ts";
 import type { ApiTransport } from "../client/transport.ts";
+import type { FirewallReconciler } from "../network/firewall/reconciler.ts";
 import type { Component } from "../platform/component.ts";
 import type { Certificate } from "./certificates/renewal.ts";
 import { backupProblems, readBackupRecord } from "./health/backups.ts";
@@ -33,6 +34,8 @@ export interface StatusSources {
   /** The API, with administrator credentials. */
   api: ApiTransport;
   controlPlane: readonly Component[];
+  /** Has a row only while it blocks the cluster's traffic. */
+  firewall?: FirewallReconciler | undefined;
   /** Components of the node in this process. */
   node?: { name: string; components: readonly Component[] } | undefined;
   /** Undefined unless control plane machines can join. */
@@ -78,7 +81,7 @@ export async function clusterStatus(s: StatusSources): Promise<ClusterStatus> {
       nodes: undefined,
       problems: [problem("ComponentUnhealthy", "kube-apiserver", `nodes and pods can't be listed: ${error.message}`)],
     })),
-    collectStatuses(s.controlPlane, ""),
+    collectStatuses([...s.controlPlane, ...(s.firewall?.isBlocked ? [s.firewall] : [])], ""),
     s.node ? collectStatuses(s.node.components, s.node.name) : [],
     s.childComponents(),
   ]);

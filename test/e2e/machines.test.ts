@@ -143,6 +143,8 @@ describe("machines", () => {
 
   test("a firewall that only its own program may change is reported, with a remedy", async () => {
     await using machine = await OwnMachine.boot();
+    // The remedy is for a machine on which kubun cannot ask firewalld.
+    await machine.ok(["sh", "-c", 'program=$(command -v firewall-cmd) || exit 0; mount --bind /dev/null "$program"']);
     // The table is there for as long as the program that made it, which reads what it does from a file.
     const tell = (command: string) => machine.ok(["sh", "-c", 'echo "$1" >> /run/commands', "sh", command]);
     await tell("add table inet firewalld { flags owner; }");
@@ -158,6 +160,13 @@ describe("machines", () => {
     expect(await again()).toContain(
       `is owned by another program: run 'firewall-cmd --permanent --zone=trusted --add-interface=${link} && firewall-cmd --reload'`,
     );
+    const status = await cluster.kubun(["status", `--data-dir=${cluster.dataDir}`]);
+    expect([status.code, status.stdout]).toEqual([
+      1,
+      expect.stringMatching(/: not ready\n.*\nfirewall +- +firewall table inet firewalld blocks/s),
+    ]);
+    const doctor = await cluster.kubun(["doctor", `--data-dir=${cluster.dataDir}`]);
+    expect(doctor.stdout).toContain("inet firewalld last can stop pods, and only its own program can change it");
     await tell(`add rule inet firewalld last iifname "${link}" accept`);
     await until("the rule", async () => (await machine.ok(["nft", "list", "ruleset"])).includes(`iifname "${link}" accept`));
     expect(await again()).not.toContain("firewall");

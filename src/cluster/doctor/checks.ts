@@ -46,9 +46,11 @@ const rules: readonly Rule<Facts>[] = [
   },
   {
     name: "firewall",
-    evaluate: ({ root, firewall }) => {
+    evaluate: ({ root, firewall, lockedChains }) => {
       if (!root) return warning("not tested, which needs root");
       if (!Array.isArray(firewall)) return warning(`cannot be read (${firewall.error}): pods may not reach each other`);
+      if (lockedChains.length > 0)
+        return warning(`${lockedChains.join(", ")} can stop pods, and only its own program can change it: 'up' prints what to allow there`);
       return firewall.length === 0
         ? ok("allows pod traffic")
         : ok(`${firewall.join(", ")} would stop pods; a running cluster adds rules that allow their traffic`);

@@ -2,7 +2,7 @@
 
 import { existsSync, readFileSync } from "node:fs";
 import type { KubernetesVersion } from "../../api/version.ts";
-import { listBlockingChains } from "../../network/firewall/firewall.ts";
+import { listBlockingChains, lockedChains } from "../../network/firewall/firewall.ts";
 import { run } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { chooseNetworks, type Networks } from "../machine/choose-networks.ts";
@@ -34,6 +34,8 @@ export interface Facts extends NodeFacts {
   port: { wanted: number; usedBy?: string };
   /** Firewall chains that drop traffic by default, or the error from listing them. */
   firewall: string[] | { error: string };
+  /** Those of them in which kubun cannot allow traffic. */
+  lockedChains: string[];
   nameServers: string[];
   /** Variables such as HTTPS_PROXY, by name. */
   proxies: Record<string, string>;
@@ -91,6 +93,7 @@ export async function gatherFacts(dir: DataDir): Promise<Facts> {
     networks: networksOf(dir),
     port: { wanted, ...(holder ? { usedBy: processOf(holder) ?? "another user's program" } : {}) },
     firewall,
+    lockedChains: Array.isArray(firewall) ? await lockedChains(firewall) : [],
     nameServers: existsSync("/etc/resolv.conf") ? nameServers(readFileSync("/etc/resolv.conf", "utf8")) : [],
     proxies: Object.fromEntries(Object.entries(process.env).flatMap(([k, v]) => (/^(https?|no|all)_proxy$/i.test(k) && v ? [[k, v]] : []))),
     ...(clock ? { clockError: clock } : {}),

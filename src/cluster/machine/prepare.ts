@@ -1,8 +1,8 @@
 // Prepares a machine for the pods of a node, whether `up` or `join` starts it.
 
 import { mkdirSync } from "node:fs";
+import type { FirewallReconciler } from "../../network/firewall/reconciler.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
-import type { Component } from "../../platform/component.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { hasIPv6 } from "../model/dual-stack.ts";
@@ -31,7 +31,7 @@ export async function firewallReconciler(
   cluster: ClusterFile,
   links: readonly string[],
   node: BridgedNode | undefined,
-): Promise<Component> {
+): Promise<FirewallReconciler> {
   const { FirewallReconciler } = await import("../../network/firewall/reconciler.ts");
   return new FirewallReconciler(proxyTable(cluster.id), links, {
     repair: () => repairSysctls(forwardingSysctlsV4, setSysctl),

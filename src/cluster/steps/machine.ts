@@ -1,6 +1,7 @@
 // Prepares the machine for a start: kernel, file system, links and firewall.
 
 import { bridgeName } from "../../network/bridge.ts";
+import type { FirewallReconciler } from "../../network/firewall/reconciler.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
 import { enforceLinkConfig } from "../../network/watcher.ts";
 import { backgroundComponent } from "../../platform/component.ts";
@@ -29,7 +30,7 @@ export interface PreparedMachine {
   /** On a machine that joined: the settings that the first machine published, once `prepareNodes` has read them. */
   publishedSettings?: ClusterSettings | undefined;
   /** Resolves when the machine's firewall lets the cluster's links through. */
-  firewallOpened: Promise<void> | undefined;
+  firewallOpened: Promise<FirewallReconciler> | undefined;
 }
 
 /** In kind, the pod CIDR belongs to the CNI plugin alone, and pods reach the control plane at the node's own address. */
@@ -71,10 +72,11 @@ async function openFirewall(
   { cluster, group, progress }: StartupContext,
   network: PodNetwork | undefined,
   links: readonly string[],
-): Promise<void> {
+): Promise<FirewallReconciler> {
   const reconciler = await firewallReconciler(cluster, links, network && firstNode(cluster));
   group.adopt(reconciler);
   await reconciler.start();
   const problem = reconciler.notReady();
   if (problem) progress.step({ name: reconciler.name, state: "failed", note: problem, took: 0 });
+  return reconciler;
 }

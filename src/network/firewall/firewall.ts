@@ -5,6 +5,7 @@ import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import { run as runProgram } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { type Change, type FirewallChain, isCidr, parseInputMatch, planChange, planChangeWithPruning } from "./chains.ts";
+import { Firewalld, firewalldTable } from "./firewalld.ts";
 import { iptablesCommands, parseChains } from "./legacy.ts";
 import { chainsOf, commandsOf, firewallTables, hidesAddressTypes, type Listing, type TableId, withAddressTypes } from "./nftables.ts";
 
@@ -18,14 +19,22 @@ const hasLegacy = () => legacyPrograms.some(({ tables }) => existsSync(tables) &
 
 type Decide = (chain: FirewallChain, name: string) => Change | undefined;
 
+/** A firewall is known to block the cluster's traffic. After other errors, such as an unreadable table, it may or may not. */
+export class BlockedTrafficError extends Error {}
+
+const isOwnedTableError = (error: unknown): boolean => /Operation not permitted/.test((error as Error).message);
+const hasFirewallCmd = ({ table }: TableId): boolean => table === firewalldTable.table && which("firewall-cmd") !== undefined;
+
 export class Firewall {
   readonly #tag: string;
   readonly #prefix: readonly string[];
+  readonly #firewalld: Firewalld;
 
   /** `tag` is the rules' comment. `prefix` precedes each command, such as `ip netns exec NAME`. */
   constructor(tag: string, prefix: readonly string[] = []) {
     this.#tag = tag;
     this.#prefix = prefix;
+    this.#firewalld = new Firewalld(tag, (flags) => this.#run(["firewall-cmd", ...flags]));
   }
 
   /** Returns the nftables ruleset generation, for change detection. Undefined with legacy iptables or a command prefix. */
@@ -39,7 +48,8 @@ export class Firewall {
   }
 
   /** Like `allow`, but also removes the rules of earlier calls that are no longer needed. */
-  allowOnly(peers: readonly string[]): Promise<string[]> {
+  async allowOnly(peers: readonly string[]): Promise<string[]> {
+    await this.#pruneFirewalld(peers);
     return this.#change((chain) => planChangeWithPruning(chain, peers));
   }
 
@@ -54,22 +64,41 @@ export class Firewall {
     return found;
   }
 
+  /** Whether `allow` can open a chain of `blockingChains`, by itself or through firewalld. Changes nothing. */
+  async canOpen(chainName: string): Promise<boolean> {
+    const [family = "", table = ""] = chainName.split(" ");
+    if (legacyPrograms.some(({ program }) => program === family)) return true;
+    const isOwned = await this.#run(["nft", "--check", `add rule ${chainName} counter`]).then(() => false, isOwnedTableError);
+    if (!isOwned) return true;
+    return hasFirewallCmd({ family, table }) && (await runProgram([...this.#prefix, "firewall-cmd", "--state"])).code === 0;
+  }
+
   /** Removes all of kubun's rules, and nothing else. */
-  removeRules(): Promise<string[]> {
-    return this.#change(({ rules }) => {
+  async removeRules(): Promise<string[]> {
+    const changed = await this.#change(({ rules }) => {
       const remove = rules.filter((r) => r.kubunMatch !== undefined);
       return remove.length > 0 ? { remove, add: [] } : undefined;
+    });
+    await this.#pruneFirewalld([]);
+    return changed;
+  }
+
+  #pruneFirewalld(kept: readonly string[]): Promise<void> {
+    const { family, table } = firewalldTable;
+    return this.#firewalld.removeExcept(kept, async () => {
+      const isRunning = firewallTables(await this.#list("chains")).some((id) => id.family === family && id.table === table);
+      return isRunning ? this.#list("table", family, table) : undefined;
     });
   }
 
   /** Continues if one table cannot be changed, and throws all errors at the end. */
   async #change(decide: Decide): Promise<string[]> {
-    const errors: string[] = [];
+    const errors: Error[] = [];
     const attempt = async (change: () => Promise<string[]>) => {
       try {
         return await change();
       } catch (error) {
-        errors.push((error as Error).message);
+        errors.push(error as Error);
         return [];
       }
     };
@@ -79,8 +108,9 @@ export class Firewall {
       return [];
     });
     for (const legacy of legacyPrograms) changed.push(...(await attempt(() => this.#changeLegacy(legacy, decide))));
-    if (errors.length > 0) throw new Error(errors.join("; "));
-    return changed;
+    if (errors.length === 0) return changed;
+    const message = errors.map((error) => error.message).join("; ");
+    throw errors.some((error) => error instanceof BlockedTrafficError) ? new BlockedTrafficError(message) : new Error(message);
   }
 
   async #list(...what: string[]): Promise<Listing> {
@@ -101,13 +131,25 @@ export class Firewall {
     try {
       await this.#run(["nft", "-f", "-"], `${commands.join("\n")}\n`);
     } catch (error) {
-      if (!/Operation not permitted/.test((error as Error).message)) throw error;
-      const peers = [...new Set(changes.flatMap(({ change }) => change.add.map((m) => sourceOf(m.peer))))];
-      // The table belongs to another program. If it already mentions all peers, assume that the user has allowed them manually.
-      if (peers.every((peer) => JSON.stringify(listing).includes(`"${peer.split("/")[0]}"`))) return [];
-      throw new Error(ownedTableMessage(id, peers), { cause: error });
+      if (!isOwnedTableError(error)) throw error;
+      const peers = new Set(changes.flatMap(({ change }) => change.add.map((m) => m.peer)));
+      return this.#allowInOwnedTable(id, listing, [...peers]);
     }
     return changes.map(({ name }) => name);
+  }
+
+  /** For a table that only its own program may change. */
+  async #allowInOwnedTable(id: TableId, listing: Listing, peers: readonly string[]): Promise<string[]> {
+    if (hasFirewallCmd(id)) {
+      const isChanged = await this.#firewalld.allow(peers, listing).catch((cause: Error) => {
+        throw new BlockedTrafficError(`firewalld blocks cluster traffic, and refused to allow it: ${cause.message}`, { cause });
+      });
+      return isChanged ? [id.table] : [];
+    }
+    const sources = [...new Set(peers.map(sourceOf))];
+    // If the table already mentions all of them, assume that the user has allowed them manually.
+    if (sources.every((source) => JSON.stringify(listing).includes(`"${source.split("/")[0]}"`))) return [];
+    throw new BlockedTrafficError(ownedTableMessage(id, sources));
   }
 
   async #changeLegacy({ family, program: name, tables }: (typeof legacyPrograms)[number], decide: Decide): Promise<string[]> {
@@ -152,3 +194,9 @@ const nameOf = ({ family, table }: TableId, chain: FirewallChain) => `${family} 
 
 /** Lists the host firewall chains that would block a cluster's traffic unless kubun adds accept rules. */
 export const listBlockingChains = (): Promise<string[]> => new Firewall("").blockingChains();
+
+/** Returns those of the chains in which kubun cannot allow a cluster's traffic. */
+export async function lockedChains(chains: readonly string[]): Promise<string[]> {
+  const canOpen = await Promise.all(chains.map((chain) => new Firewall("").canOpen(chain)));
+  return chains.filter((_, i) => !canOpen[i]);
+}

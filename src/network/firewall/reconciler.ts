@@ -6,7 +6,7 @@ import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts"
 import type { LinkConfig } from "../kernel/links.ts";
 import type { StaticTables } from "../static-tables.ts";
 import { enforceLinkConfig } from "../watcher.ts";
-import { Firewall } from "./firewall.ts";
+import { BlockedTrafficError, Firewall } from "./firewall.ts";
 
 const log = logger("firewall");
 /** Milliseconds between checks for firewall changes. A check is cheap, because it spawns no process. */
@@ -37,7 +37,7 @@ export class FirewallReconciler implements Component {
   #stopped = false;
   readonly #linkConfig: LinkConfig | undefined;
   #unwatch: (() => Promise<void>) | undefined;
-  #lastError: string | undefined;
+  #lastError: Error | undefined;
   #lastSync: { generation: number | undefined; time: number } | undefined;
 
   /** `tag` identifies the rules for cleanup. `links` are the interfaces of the cluster's pods and hosts. */
@@ -60,7 +60,12 @@ export class FirewallReconciler implements Component {
   }
 
   notReady(): string | undefined {
-    return this.#lastError;
+    return this.#lastError?.message;
+  }
+
+  /** Whether the last sync found that the firewall blocks the cluster's traffic, and could not change that. */
+  get isBlocked(): boolean {
+    return this.#lastError instanceof BlockedTrafficError;
   }
 
   /** The rules stay until the cluster is cleaned up. */
@@ -88,8 +93,8 @@ export class FirewallReconciler implements Component {
     } catch (error) {
       const { message } = error as Error;
       // Log each error once, because it may persist.
-      if (message !== this.#lastError) log.error("Failed to add host firewall rules to accept cluster traffic", error);
-      this.#lastError = message;
+      if (message !== this.#lastError?.message) log.error("Failed to add host firewall rules to accept cluster traffic", error);
+      this.#lastError = error as Error;
     }
   }
 }

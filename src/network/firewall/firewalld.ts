@@ -1,0 +1,57 @@
+// Asks firewalld to accept a cluster's traffic. Since version 2.2, no other program can change its table. Only the runtime
+// configuration changes, so nothing outlives a reboot, and the next sync restores what a reload has dropped.
+import { rmSync } from "node:fs";
+import { readJson, writeAtomic } from "../../platform/files.ts";
+import { filteringZones, hasRuleFor, type Setting, settingsFor } from "./firewalld-settings.ts";
+import type { Listing, TableId } from "./nftables.ts";
+
+export const firewalldTable: TableId = { family: "inet", table: "firewalld" };
+
+const flagsOf = (verb: "add" | "remove", { zone, option }: Setting): string[] => [`--zone=${zone}`, `--${verb}-${option}`];
+
+export class Firewalld {
+  /** Records which of firewalld's settings are this tag's, because they have no comments. */
+  readonly #file: string;
+  readonly #run: (flags: string[]) => Promise<string>;
+
+  /** @param run runs firewall-cmd, and throws if it fails */
+  constructor(tag: string, run: (flags: string[]) => Promise<string>) {
+    this.#file = `/run/kubun-firewalld-${encodeURIComponent(tag)}.json`;
+    this.#run = run;
+  }
+
+  /** Adds settings for the peers that have no rule. Those that the user has configured stay as they are. Returns whether it added any. */
+  async allow(peers: readonly string[], listing: Listing): Promise<boolean> {
+    const missing = peers.filter((peer) => !hasRuleFor(peer, listing));
+    if (missing.length === 0) return false;
+    const zones = filteringZones(await this.#run(["--get-active-zones"]));
+    const settings = missing.flatMap((peer) => settingsFor(peer, zones));
+    // First, so that `down` finds them after a crash.
+    this.#record([...this.#recorded().filter(({ peer }) => !missing.includes(peer)), ...settings]);
+    for (const setting of settings) await this.#run(flagsOf("add", setting));
+    return true;
+  }
+
+  /**
+   * Removes what `allow` has added for other peers than these.
+   * @param list lists firewalld's table; undefined if this network namespace has none
+   */
+  async removeExcept(peers: readonly string[], list: () => Promise<Listing | undefined>): Promise<void> {
+    const { kept = [], unused = [] } = Object.groupBy(this.#recorded(), ({ peer }) => (peers.includes(peer) ? "kept" : "unused"));
+    const listing = unused.length > 0 ? await list() : undefined;
+    if (!listing) return;
+    // Two peers can share a setting, which can be removed only once.
+    const removed = new Map(unused.filter(({ peer }) => hasRuleFor(peer, listing)).map((s) => [`${s.zone} ${s.option}`, s]));
+    for (const setting of removed.values()) await this.#run(flagsOf("remove", setting));
+    this.#record(kept);
+  }
+
+  #recorded(): Setting[] {
+    return readJson<Setting[]>(this.#file) ?? [];
+  }
+
+  #record(settings: readonly Setting[]): void {
+    if (settings.length > 0) writeAtomic(this.#file, JSON.stringify(settings));
+    else rmSync(this.#file, { force: true });
+  }
+}
