@@ -8,7 +8,7 @@ inputs:
     description: Set to `false` to put kubun on PATH without starting a cluster
     default: "true"
   url:
-    description: URL or directory of a release to install. By default, kubun runs from the sources of this action
+    description: URL or directory of a release to install. By default, that of the action's own tag or commit; without one, kubun is compiled
     default: ""
   # The inputs of helm/kind-action. With any of them, the cluster is created by `kind create cluster`.
   cluster_name:
@@ -36,7 +36,7 @@ inputs:
   registry_image:
     description: "Image of that registry (default: registry:2)"
   registry_name:
-    description: "Name of its container (default: kind-registry)"
+    description: "Name of its container (default: kind-registry). If given, also its host name on the runner and the nodes"
   registry_port:
     description: "Its port on localhost (default: 5000)"
   registry_enable_delete:
@@ -49,7 +49,7 @@ outputs:
   data-dir:
     description: The cluster's data directory, which is also exported as KUBUN_CLUSTER
   LOCAL_REGISTRY:
-    description: The address of the registry, as localhost:PORT
+    description: The address of the registry, as NAME:PORT with registry_name, and otherwise as localhost:PORT
 runs:
   using: node24
   main: release/action/main.mjs

@@ -1,6 +1,7 @@
 // The interface of the GitHub Actions runner. An action is not installed with npm, so it has no dependencies.
 import { spawnSync } from "node:child_process";
 import { appendFileSync } from "node:fs";
+import { withSudo } from "../../src/platform/sudo.mjs";
 
 export const input = (name) => (process.env[`INPUT_${name.toUpperCase()}`] ?? "").trim();
 
@@ -18,3 +19,5 @@ export function run([program, ...args]) {
   if (error) console.log(error.message);
   return status === 0;
 }
+
+export const asRoot = (command) => (process.getuid() === 0 ? command : withSudo(command, process.env));

@@ -5,6 +5,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { type RunResult, run } from "../../platform/process.ts";
+import { withSudo } from "../../platform/sudo.mjs";
 import { knownClusters } from "../catalog/catalog.ts";
 import { findByName } from "../catalog/select.ts";
 import { downCommand, upCommand } from "../lifecycle/launch-options.ts";
@@ -17,7 +18,7 @@ import { findKindCluster, type KindCluster, stoppedNotice } from "./clusters.ts"
 import { type Translation, translate } from "./config/translate.ts";
 import type { KindConfig } from "./config/types.ts";
 import { createHostPaths } from "./host-paths.ts";
-import { checkSudo, whyNotRootless, withSudo } from "./privileges.ts";
+import { checkSudo, whyNotRootless } from "./privileges.ts";
 
 export interface CreationPlan extends Translation {
   name: string;

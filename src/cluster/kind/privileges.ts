@@ -11,9 +11,6 @@ import type { SpecValues } from "../model/spec.ts";
 import { specFromValues } from "../model/spec-values.ts";
 import { isRoot } from "../model/user.ts";
 
-/** The variables that a cluster reads, and that sudo would remove. */
-const PRESERVED = /^(KUBECONFIG|KUBUN_(HOME|DEBUG|IMAGE_CACHE_SIZE)|SSL_CERT_(FILE|DIR)|(HTTPS?|NO)_PROXY|(https?|no)_proxy)$/;
-
 /** Why this user cannot run the cluster without root, as lines. Empty if it can. */
 export function whyNotRootless(values: SpecValues): string {
   if (isRoot()) return "";
@@ -31,9 +28,4 @@ export async function checkSudo(reason: string): Promise<void> {
   if (!which("sudo")) throw new UsageError(`this needs root, and sudo is not installed: run the command as root.\n${reason}`.trim());
   if ((await run(["sudo", "-n", "true"])).code !== 0)
     throw new UsageError(`this needs root, and sudo does not work without a password: run 'sudo -v' first.\n${reason}`.trim());
-}
-
-export function withSudo(command: readonly string[], env: NodeJS.ProcessEnv): string[] {
-  const preserved = Object.keys(env).filter((name) => PRESERVED.test(name));
-  return ["sudo", "-n", ...preserved.map((name) => `--preserve-env=${name}`), ...command];
 }

@@ -4,6 +4,7 @@ import { parseReference } from "../../api/rules/image-reference.ts";
 import { dockerConfigFiles } from "../../kubelet/images/docker-config.ts";
 import type { KubeletOptions } from "../../kubelet/mod.ts";
 import { resolveInside } from "../../runtime/images/layer.ts";
+import { hostsOf, isConfigured } from "../../runtime/images/registry-hosts.ts";
 import type { NodeCredentials } from "./credentials.ts";
 import type { Host } from "./host.ts";
 import {
@@ -18,6 +19,17 @@ import type { NodeRuntime } from "./runtime.ts";
 
 const BUILTIN_DOMAIN = "kubun.dev";
 const LOCALHOST = /^(?:localhost|127\.0\.0\.1):(\d+)$/;
+
+/** The host and port of a registry's own server, which its hosts.toml may have changed. */
+function serverOf(domain: string): string {
+  if (LOCALHOST.test(domain) || !isConfigured(domain)) return domain;
+  try {
+    return new URL(hostsOf(domain).at(-1)!.api).host;
+  } catch {
+    // The runtime reads the same file, and reports what is wrong with it.
+    return domain;
+  }
+}
 
 function routeOf(credentials: NodeCredentials, { forwarderSocket, machineNetns }: Host, firstNode: string): RegistryRoute {
   if (forwarderSocket) return routeThroughForwarder(forwarderSocket);
@@ -45,7 +57,7 @@ export function imageHooks(
       // Only the embedded runtime knows that these images are in no registry.
       if (domain === BUILTIN_DOMAIN && kind !== "embedded")
         return { ref: await (await import("../../runtime/containerd/builtin-images.ts")).provideBuiltinImage(runtimeSocket, image) };
-      const [, port] = LOCALHOST.exec(domain) ?? [];
+      const [, port] = LOCALHOST.exec(serverOf(domain)) ?? [];
       if (port === undefined || (credentials.nodeName === firstNode && !host.forwarderSocket)) return pull();
       registries ??= new LocalhostRegistries(routeOf(credentials, host, firstNode));
       return registries.withForwardedPort(Number(port), pull);
