@@ -1,10 +1,14 @@
-// Builds the files of a release into a directory, and publishes nothing. The same commit gives the same executables.
+// Builds the files of a release into a directory, which scripts/publish.ts publishes. The same commit gives the same executables.
 import { createHash } from "node:crypto";
 import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
+import manifest from "../package.json" with { type: "json" };
 import lock from "../package-lock.json" with { type: "json" };
+import { commitOf } from "../src/cmd/executable/commit.ts";
 import { compile } from "../src/cmd/executable/compile.ts";
+import { NOTICES_FILE, noticesOf } from "../src/cmd/executable/notices.ts";
 import { mustRun } from "../src/platform/process.ts";
 import { VERSION } from "../src/platform/version.ts";
 
@@ -17,6 +21,8 @@ const usage = `Usage: scripts/release [flags]
   --platform NAME  build only this executable; may be repeated
                    (${platforms.join(", ")})
   --url URL        where you will publish the files; becomes the default of install.sh
+  --package        also build the npm package, without the mark that keeps it from being published
+  --repository URL the repository that the package names as its source
   --image          also build an OCI archive for this machine's architecture, with buildah
   --base IMAGE     the Debian image that it is built on (default: that of the Dockerfile)
 `;
@@ -29,8 +35,18 @@ function fail(message: string): never {
 function parseFlags() {
   const [text, flag] = [{ type: "string" }, { type: "boolean" }] as const;
   try {
-    return parseArgs({ options: { out: text, platform: { ...text, multiple: true }, url: text, image: flag, base: text, help: flag } })
-      .values;
+    return parseArgs({
+      options: {
+        out: text,
+        platform: { ...text, multiple: true },
+        url: text,
+        package: flag,
+        repository: text,
+        image: flag,
+        base: text,
+        help: flag,
+      },
+    }).values;
   } catch (error) {
     fail(`${(error as Error).message}\n\n${usage}`);
   }
@@ -66,6 +82,22 @@ async function bunFor(platform: string): Promise<string> {
 const buildExecutable = async (file: string, platform: string): Promise<void> =>
   compile(file, { target: { platform, bun: await bunFor(platform) } });
 
+/** package.json is `private`, so that only a release's package can be published. */
+async function buildPackage(file: string, repository: string | undefined): Promise<void> {
+  using undo = new DisposableStack();
+  const scratch = undo.adopt(mkdtempSync(join(tmpdir(), "kubun-package-")), (dir) => rmSync(dir, { recursive: true }));
+  await mustRun(["npm", "pack", "--pack-destination", scratch], { cwd: root });
+  await mustRun(["tar", "-xzf", readdirSync(scratch)[0]!], { cwd: scratch });
+  // `prepare` ignores failures, so that an installation from git goes on.
+  for (const built of ["dist/lib/library/mod.js", "dist/types/library/mod.d.ts", "dist/web/web.js"])
+    if (!existsSync(join(scratch, "package", built))) throw new Error(`the package lacks ${built}: run 'bin/bun scripts/library.ts'`);
+  const source = repository && { type: "git", url: `git+${repository}.git` };
+  // The package has no scripts/, which its npm scripts would need.
+  const published = { ...manifest, private: undefined, scripts: undefined, devDependencies: undefined, repository: source };
+  writeFileSync(join(scratch, "package/package.json"), `${JSON.stringify(published, null, 2)}\n`);
+  await mustRun(["tar", "-czf", file, "package"], { cwd: scratch });
+}
+
 async function buildImage(out: string, name: string, base: string | undefined): Promise<void> {
   const flags = [
     "--timestamp=0",
@@ -100,6 +132,10 @@ function add(name: string): string {
 
 for (const platform of wanted) await buildExecutable(add(`kubun-${platform}`), platform);
 for (const source of ["LICENSE", "release/entrypoint"]) copyFileSync(join(root, source), add(source.split("/").at(-1)!));
+writeFileSync(add(NOTICES_FILE), noticesOf(root));
+// The action finds the release of a pinned commit by it.
+writeFileSync(add("COMMIT"), `${commitOf(root)}\n`);
+if (flags.package) await buildPackage(add(`kubun-${VERSION}.tgz`), flags.repository);
 const dockerfile = readFileSync(join(root, "Dockerfile"), "utf8").replace("FROM compiled AS executable", "FROM released AS executable");
 // The last stage is the default target.
 writeFileSync(add("Dockerfile"), `${dockerfile}\nFROM standalone\n`);

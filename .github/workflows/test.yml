@@ -1,0 +1,32 @@
+name: Test
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+permissions:
+  contents: read
+jobs:
+  lint:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v5
+        with: { persist-credentials: false }
+      - run: |
+          "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/tools" --override-channels --channel conda-forge actionlint shellcheck
+          PATH=$RUNNER_TEMP/tools/bin:$PATH release/lint
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v5
+        # The tests upgrade the clusters of earlier commits.
+        with: { fetch-depth: 0, persist-credentials: false }
+      - name: Install micromamba, which downloads the tests' peers
+        run: |
+          "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/tools" --override-channels --channel conda-forge micromamba
+          sudo install "$RUNNER_TEMP/tools/bin/micromamba" /usr/local/bin
+      - name: Run the checks and tests, in a copy that the tests' users can read
+        run: |
+          sudo cp -R . /srv/kubun
+          sudo env "PATH=$PATH" /srv/kubun/.ci/run
