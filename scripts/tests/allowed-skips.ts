@@ -69,5 +69,8 @@ export const allowedSkips: readonly AllowedSkip[] = [
   { file: "test/e2e/install.test.ts", name: "npm install from git", reason: SLOW },
   { file: "test/e2e/install.test.ts", name: "a fresh project passes", reason: SLOW },
   { file: "test/e2e/release.test.ts", reason: SLOW },
+  { file: "test/e2e/rehearsal.test.ts", reason: SLOW },
+  { file: "test/e2e/action.test.ts", name: "in test:all", reason: SLOW },
+  { file: "test/e2e/firewalls.test.ts", reason: "needs Debian 13's firewalld and ufw; test:all downloads them" },
   { file: "test/e2e/soak.test.ts", reason: "injects faults into six processes by the real clock, so it needs all CPUs; test:all runs it" },
 ];

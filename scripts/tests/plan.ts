@@ -52,6 +52,8 @@ const FILES_PER_PROCESS = 24;
 const runtimeIndependent: readonly string[] = [
   "join",
   "join-problems",
+  "action",
+  "rehearsal",
   "bad-input",
   "certificates",
   "churn",
@@ -64,6 +66,7 @@ const runtimeIndependent: readonly string[] = [
   "docs",
   "edge",
   "example-suites",
+  "firewalls",
   "first-run",
   "flannel",
   "generations",
@@ -161,7 +164,7 @@ function e2eJobs(file: string, { isExhaustive, runtime, store }: Selection): Job
       tier: "e2e",
       files: [file],
       env: { KUBUN_E2E_RUNTIME: variant.runtime, KUBUN_E2E_STORE: variant.store },
-      isOnline: ["first-run", "install", "node-image", "release"].includes(name),
+      isOnline: ["first-run", "install", "node-image", "rehearsal", "release"].includes(name),
       cpu: name === "soak" ? "all" : needingCpu.includes(name) ? "first" : "shared",
     }));
 }

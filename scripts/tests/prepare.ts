@@ -11,6 +11,7 @@ import { fetchReleasePackages, releaseInHistory, releases } from "../../test/e2e
 import {
   engineNames,
   fetchEngine,
+  firewallRoot,
   grpcWeb,
   helm,
   kubectl135,
@@ -85,6 +86,7 @@ export async function prepare(jobs: readonly Job[], { isExhaustive, isStrict }: 
   if (isExhaustive && e2e.includes("test/e2e/upstream.test.ts")) await fetchUpstream();
   const needsNodeJs = e2e.includes("test/e2e/web.test.ts") || (isExhaustive && e2e.includes("test/e2e/node-image.test.ts"));
   if (needsNodeJs && !existsSync(nodeJsDirectory)) await fetchPeer("nodejs", nodeJsDirectory);
+  if (isExhaustive && e2e.includes("test/e2e/firewalls.test.ts")) firewallRoot();
   if (isExhaustive && e2e.includes("test/e2e/backup-s3.test.ts")) await fetchProgram("minio", "minio-server");
   if (isExhaustive && e2e.includes("test/e2e/ingress.test.ts")) await fetchProgram("oauth2-proxy", "oauth2-proxy");
   if (isExhaustive && e2e.includes("test/e2e/example-suites.test.ts")) await prepareSuites();

@@ -12,7 +12,7 @@ export const NODE_IMAGE = "kubun-node";
 const COMMAND_TIMEOUT = 1_200_000;
 
 /** No registry is asked for the Dockerfile's two base images: these stand in for them. */
-const BASE = "localhost/debian";
+export const BASE = "localhost/debian";
 const BUILD_BASE = "localhost/node";
 const BUILD_BASE_DOCKERFILE = `FROM ${BASE}
 COPY --from=nodejs bin /usr/local/bin
@@ -79,18 +79,24 @@ export interface BuildOptions {
 }
 
 /**
- * Builds the node image with a daemon that has the machine's network, for packages, and changes nothing in it.
+ * Calls `build` with the variables of a daemon that has the image BASE. It has the machine's network, for packages, and changes nothing in it.
  * @param dir for Docker's data; the caller removes it
  */
-export async function buildNodeImage(dir: string, { compiles = false, script = "" }: BuildOptions = {}): Promise<void> {
+export async function withBuildDaemon(dir: string, build: (env: Record<string, string>) => Promise<void>): Promise<void> {
   const untouched = ["--bridge=none", "--iptables=false", "--ip-forward=false"];
   await using _daemon = await startDaemon(dir, (dockerd) => [...dockerd, ...untouched]);
-  const options = commandOptions(dir);
-  await ok(["sh", "-c", `docker image inspect ${BASE} || docker import "$0" ${BASE}`, debianRoot()], options);
-  const flags = compiles ? await compilingFlags(dir) : precompiledFlags(dir);
-  await ok(["docker", "build", `--tag=${NODE_IMAGE}`, "--network=host", `--build-arg=BASE=${BASE}`, ...flags, "."], options);
-  await ok(["sh", "-ec", script], options);
+  await ok(["sh", "-c", `docker image inspect ${BASE} || docker import "$0" ${BASE}`, debianRoot()], commandOptions(dir));
+  await build(environment(dir));
 }
+
+/** @param dir for Docker's data; the caller removes it */
+export const buildNodeImage = (dir: string, { compiles = false, script = "" }: BuildOptions = {}): Promise<void> =>
+  withBuildDaemon(dir, async () => {
+    const options = commandOptions(dir);
+    const flags = compiles ? await compilingFlags(dir) : precompiledFlags(dir);
+    await ok(["docker", "build", `--tag=${NODE_IMAGE}`, "--network=host", `--build-arg=BASE=${BASE}`, ...flags, "."], options);
+    await ok(["sh", "-ec", script], options);
+  });
 
 /** It has no route to anything outside, so a cluster that works there has pulled nothing. */
 export class DockerHost implements AsyncDisposable {
