@@ -73,7 +73,8 @@ describe.skipIf(lacks(...containers, "node", "sudo", "setpriv", "kubectl", "curl
       const files = "cat /etc/hosts; ls /etc/containerd/certs.d 2>/dev/null || true";
       const before = await host.sh(files);
       const inputs = { registry: "true", registry_name: "my-registry", registry_port: "5001", registry_enable_delete: "true" };
-      const job = await startJob(host, { file, inputs, env: github });
+      // `kubun kubectl` looks for a kubectl of the cluster's version, and then takes the runner's.
+      const job = await startJob(host, { file, inputs, env: { ...github, KUBUN_KUBECTL_MIRROR: github.GITHUB_SERVER_URL } });
       expect(await job.step("echo $LOCAL_REGISTRY")).toBe("my-registry:5001\n");
       await job.step('mkdir box; cp "$(command -v busybox)" box; tar -C box -cf box.tar .');
       await eventually(() => job.step("skopeo copy --dest-tls-verify=false tarball:box.tar docker://$LOCAL_REGISTRY/box:1"));

@@ -27,8 +27,8 @@ const START_FIREWALLD = `dbus-daemon --system --fork; firewalld --nofork --nopid
 until firewall-cmd --state; do sleep 0.2; done`;
 
 const START_PODS = `mkdir box; cp "$(command -v busybox)" box; kubun image build box -t box:1
-kubun kubectl run web --image=box:1 --port=80 --expose --overrides='{"spec":{"nodeName":"'$0'"}}' -- /busybox nc -ll -p 80 -e /busybox echo served
-kubun kubectl run client --image=box:1 --overrides='{"spec":{"nodeName":"one"}}' -- /busybox sleep 1000`;
+kubectl run web --image=box:1 --port=80 --expose --overrides='{"spec":{"nodeName":"'$0'"}}' -- /busybox nc -ll -p 80 -e /busybox echo served
+kubectl run client --image=box:1 --overrides='{"spec":{"nodeName":"one"}}' -- /busybox sleep 1000`;
 
 async function bootHost(network: TestNetwork, name: string, startFirewall: string): Promise<TestHost> {
   const host = await network.host(name);
@@ -39,7 +39,7 @@ async function bootHost(network: TestNetwork, name: string, startFirewall: strin
 
 /** A pod reaches DNS on the machine, and through a Service another pod. */
 const expectTraffic = (host: TestHost): Promise<void> =>
-  eventually(async () => expect(await host.sh("kubun kubectl exec client -- /busybox nc -w 2 web 80")).toBe("served\n"));
+  eventually(async () => expect(await host.sh("kubectl exec client -- /busybox nc -w 2 web 80")).toBe("served\n"));
 
 describe.skipIf(lacks(exhaustive, ...containers, "mmdebstrap", "kubectl"))("Debian 13's firewalls", () => {
   test(
