@@ -26,6 +26,10 @@ done`;
 const START_FIREWALLD = `dbus-daemon --system --fork; firewalld --nofork --nopid >firewalld.log 2>&1 &
 until firewall-cmd --state; do sleep 0.2; done`;
 
+/** On a busy machine, the reload outlasts D-Bus's timeout and goes on. firewalld answers the next call once it is done. */
+const RELOAD_FIREWALLD = `firewall-cmd --complete-reload 2>reload.log || grep 'Did not receive a reply' reload.log
+until firewall-cmd --state; do sleep 0.2; done`;
+
 const START_PODS = `mkdir box; cp "$(command -v busybox)" box; kubun image build box -t box:1
 kubectl run web --image=box:1 --port=80 --expose --overrides='{"spec":{"nodeName":"'$0'"}}' -- /busybox nc -ll -p 80 -e /busybox echo served
 kubectl run client --image=box:1 --overrides='{"spec":{"nodeName":"one"}}' -- /busybox sleep 1000`;
@@ -61,7 +65,7 @@ describe.skipIf(lacks(exhaustive, ...containers, "mmdebstrap", "kubectl"))("Debi
       expect(await one.sh("firewall-cmd --zone=trusted --list-interfaces")).toContain("kb-");
       expect(await one.sh("firewall-cmd --permanent --zone=trusted --list-interfaces")).toBe("\n");
 
-      for (const host of [one, two]) await host.sh("firewall-cmd --complete-reload");
+      for (const host of [one, two]) await host.sh(RELOAD_FIREWALLD);
       await expectTraffic(one);
       await eventually(() => one.sh("kubun status"));
 
