@@ -170,7 +170,7 @@ function scalarName(s: ScalarType): string {
 function fieldRow(f: DescField) {
   const o = fieldOptions(f);
   const message = f.message?.typeName;
-  return compact({
+  const row = compact({
     json: jsonName(f),
     number: f.number,
     type: f.fieldKind === "enum" ? "int32" : message ? undefined : scalarName((f as { scalar: ScalarType }).scalar),
@@ -196,6 +196,8 @@ function fieldRow(f: DescField) {
     since: o.since,
     until: o.until,
   });
+  // An empty default counts: it is the key of a list element that omits the field.
+  return o.default === '""' ? { ...row, default: "" } : row;
 }
 
 const messages: Record<string, unknown> = {};
@@ -230,7 +232,7 @@ for (const file of files) {
       shortNames: k.shortNames,
       categories: k.categories,
       subresources: k.subresources,
-      ...compact({ since: k.since }),
+      ...compact({ since: k.since, until: k.until }),
     });
   }
 }

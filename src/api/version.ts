@@ -2,7 +2,7 @@
 import { runtimeInfo } from "../platform/process-info.ts";
 
 /** Each minor version, oldest first, with the patch release whose behavior it has. */
-const patches = { "1.35": 12, "1.36": 8, "1.37": 3, "1.38": 0 } as const;
+const patches = { "1.33": 4, "1.34": 3, "1.35": 12, "1.36": 8, "1.37": 3, "1.38": 0 } as const;
 
 export type KubernetesVersion = keyof typeof patches;
 

@@ -35,6 +35,9 @@ test.each([
   ["certificates.k8s.io/v1", "clustertrustbundles", from("1.37")],
   ["certificates.k8s.io/v1", "podcertificaterequests", from("1.37")],
   ["resource.k8s.io/v1", "devicetaintrules", from("1.37")],
+  ["resource.k8s.io/v1", "resourceclaims", from("1.34")],
+  ["resource.k8s.io/v1beta2", "resourceclaims", []],
+  ["storage.k8s.io/v1", "volumeattributesclasses", from("1.34")],
   ["storagemigration.k8s.io/v1", "storageversionmigrations", from("1.37")],
   ["storagemigration.k8s.io/v1beta1", "storageversionmigrations", []],
 ])("%s %s is served and in discovery in %p", async (api, resource, expected) => {
@@ -185,7 +188,7 @@ test("bootstrap roles follow the version", async () => {
   const mentions = (name: string, text: string) => where(async (s) => JSON.stringify((await role(s, name)).body).includes(text));
   expect(await mentions("system:monitoring", "/statusz")).toEqual(from("1.36"));
   expect(await mentions("system:node", "podcertificaterequests")).toEqual(from("1.37"));
-  expect(await mentions("system:controller:expand-controller", '"services"')).toEqual(["1.35"]);
+  expect(await mentions("system:controller:expand-controller", '"services"')).toEqual(["1.33", "1.34", "1.35"]);
   expect(await where(async (s) => (await role(s, "system:controller:device-taint-eviction-controller")).code === 200)).toEqual(
     from("1.36"),
   );
@@ -212,8 +215,8 @@ test("tables follow the version", async () => {
   }
   expect(await shows(NODES, "6.1 (arm64)")).toEqual(from("1.36"));
   expect(await shows(INGRESS, "a (default)")).toEqual(from("1.36"));
-  expect(await shows(STORAGE, "a (default)")).toEqual(from("1.35"));
-  expect(await shows(STORAGE, "b (default)")).toEqual(["1.35", "1.36"]);
+  expect(await shows(STORAGE, "a (default)")).toEqual(from("1.33"));
+  expect(await shows(STORAGE, "b (default)")).toEqual(["1.33", "1.34", "1.35", "1.36"]);
   expect(await shows("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", '"Scope"')).toEqual(from("1.37"));
 });
 

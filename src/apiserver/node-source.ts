@@ -10,14 +10,15 @@ import { objectKey } from "./storage/keys.ts";
 export function nodeSource(resources: Resources): NodeSource {
   const watchCache = (group: string, plural: string) => resources.mustFind(group, "v1", plural).watchCache;
   const [pods, volumes] = [watchCache("", "pods"), watchCache("", "persistentvolumes")];
-  const [attachments, slices] = [watchCache("storage.k8s.io", "volumeattachments"), watchCache("resource.k8s.io", "resourceslices")];
+  const attachments = watchCache("storage.k8s.io", "volumeattachments");
+  const slices = resources.find("resource.k8s.io", "v1", "resourceslices")?.watchCache;
   return {
     podsOn: (node) => pods.byIndex("spec.nodeName", node).map((e) => e.object as core.Pod),
     pod: (namespace, name) => pods.get(objectKey(namespace, name))?.object as core.Pod | undefined,
     volume: (name) => volumes.get(name)?.object as core.PersistentVolume | undefined,
     volumes: () => volumes.all().map((e) => e.object as core.PersistentVolume),
     attachment: (name) => attachments.get(name)?.object as storageV1.VolumeAttachment | undefined,
-    slice: (name) => slices.get(name)?.object as resourceV1.ResourceSlice | undefined,
+    slice: (name) => slices?.get(name)?.object as resourceV1.ResourceSlice | undefined,
     certificateRequest: (namespace, name) =>
       resources.find("certificates.k8s.io", "v1", "podcertificaterequests")?.watchCache.get(objectKey(namespace, name))?.object as
         | certificatesV1.PodCertificateRequest

@@ -16,7 +16,13 @@ const left = (text: string) =>
 test("the most specific key wins", () => {
   expect(left("api/v1=true,batch/v1/jobs,api/all=false")).toEqual(new Set(["/v1", "batch/v1", "metrics.k8s.io/v1beta1"]));
   expect(left("api/beta=true,storagemigration.k8s.io/v1beta1=0,metrics.k8s.io/v1beta1=false,api/all=false")).toEqual(
-    new Set(["admissionregistration.k8s.io/v1beta1"]),
+    new Set([
+      "admissionregistration.k8s.io/v1beta1",
+      "networking.k8s.io/v1beta1",
+      "resource.k8s.io/v1beta1",
+      "resource.k8s.io/v1beta2",
+      "storage.k8s.io/v1beta1",
+    ]),
   );
   expect(parse("v1/secrets=false, api/legacy=false,,apps/v1=")).toEqual({ "/v1/secrets": false, "apps/v1": true });
 });
@@ -30,9 +36,9 @@ test.each([
 });
 
 test("keys without effect cause a warning", () => {
-  const config = parse("api/alpha=true,batch/v1=true,resource.k8s.io/v1beta1=true,storagemigration.k8s.io/v1beta1=true");
+  const config = parse("api/alpha=true,batch/v1=true,resource.k8s.io/v1alpha3=true,storagemigration.k8s.io/v1beta1=true");
   expect(runtimeConfigWarnings(config, resourceKinds, defaultGates)).toEqual([
-    "--runtime-config resource.k8s.io/v1beta1=true is ignored: this server has no such version or resource",
+    "--runtime-config resource.k8s.io/v1alpha3=true is ignored: this server has no such version or resource",
     "--runtime-config storagemigration.k8s.io/v1beta1=true needs --feature-gates StorageVersionMigrator=true",
   ]);
 });

@@ -133,7 +133,7 @@ export const controllerDescriptors: Record<string, ControllerDescriptor> = {
   "kube-apiserver-serving-clustertrustbundle-publisher-controller": {
     serviceAccount: "kube-apiserver-serving-clustertrustbundle-publisher",
     create: async (ctx, { rootCaPem }) =>
-      rootCaPem && ctx.gates.has("PodCertificatesV1") && ctx.gates.enabled("ClusterTrustBundle")
+      rootCaPem && ctx.gates.enabled("ClusterTrustBundle")
         ? (await import("./rootca/trust-bundle.ts")).trustBundlePublisher(ctx, rootCaPem)
         : undefined,
   },
@@ -169,7 +169,10 @@ export const controllerDescriptors: Record<string, ControllerDescriptor> = {
   },
   "volumeattributesclass-protection-controller": {
     serviceAccount: "volumeattributesclass-protection-controller",
-    create: async (ctx) => (await import("./storageprotection/controller.ts")).vacProtectionController(ctx),
+    create: async (ctx) =>
+      ctx.gates.has("VolumeAttributesClassV1") || ctx.gates.enabled("VolumeAttributesClass")
+        ? (await import("./storageprotection/controller.ts")).vacProtectionController(ctx)
+        : undefined,
   },
   "service-cidr-controller": {
     serviceAccount: "service-cidrs-controller",
@@ -233,10 +236,12 @@ export const controllerDescriptors: Record<string, ControllerDescriptor> = {
     serviceAccount: "resource-claim-controller",
     aliases: ["resource-claim-controller"],
     create: async (ctx, s) =>
-      (await import("./resourceclaim/controller.ts")).resourceClaimController(
-        ctx,
-        s.concurrentResourceclaimSyncs || s.concurrentResourceClaimSyncs,
-      ),
+      ctx.gates.enabled("DynamicResourceAllocation")
+        ? (await import("./resourceclaim/controller.ts")).resourceClaimController(
+            ctx,
+            s.concurrentResourceclaimSyncs || s.concurrentResourceClaimSyncs,
+          )
+        : undefined,
   },
   "device-taint-eviction-controller": {
     serviceAccount: "device-taint-eviction-controller",

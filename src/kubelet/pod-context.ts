@@ -8,6 +8,7 @@ import { toBytes } from "../api/quantity.ts";
 import type { EventRecorder } from "../client/events.ts";
 import type { Informer } from "../client/informer.ts";
 import { persistentVolumeClaims, persistentVolumes, runtimeClasses, secrets } from "../client/resources.ts";
+import { trustBundlesIn } from "../client/served-versions.ts";
 import { hasController } from "../platform/linux/cgroup.ts";
 import type { Logger } from "../platform/log.ts";
 import type { Clock } from "../platform/time/clock.ts";
@@ -96,8 +97,6 @@ export function podContext(o: KubeletOptions & KubeletSettings, deps: PodContext
   const readHostDns = hostDns(o.resolvConf, relay !== undefined, log);
   const { memory, hugePages, info } = machine;
   const layout = { cgroupRoot: o.cgroupRoot, cgroupDriver: deps.cgroupDriver };
-  // The API server serves ClusterTrustBundle and PodCertificateRequest only as v1, so the Kubernetes version must have their v1 API.
-  const servesCertificates = gates.has("PodCertificatesV1");
   const certificates = new PodCertificates({
     clock,
     transport: o.transport,
@@ -140,8 +139,9 @@ export function podContext(o: KubeletOptions & KubeletSettings, deps: PodContext
       localVolumesDir: o.localVolumesDir,
       objects,
       tokens,
-      trustBundles: servesCertificates && gates.enabled("ClusterTrustBundleProjection") ? (pod) => objects.trustBundles(pod) : undefined,
-      certificates: servesCertificates && gates.enabled("PodCertificateRequest") ? certificates : undefined,
+      trustBundles: gates.enabled("ClusterTrustBundleProjection") ? (pod) => objects.trustBundles(pod, trustBundlesIn(gates)) : undefined,
+      // PodCertificateRequest is served only as v1.
+      certificates: gates.has("PodCertificatesV1") && gates.enabled("PodCertificateRequest") ? certificates : undefined,
       seLinuxMountEnabled: deps.selinux === "used" && gates.enabled("SELinuxMount"),
       csi: csiHost({
         clock,

@@ -1,4 +1,4 @@
-// What the controllers and the scheduler do since Kubernetes 1.36 and 1.37, through a whole control plane.
+// What the controllers and the scheduler do in each Kubernetes version, through a whole control plane.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type { KubeObject } from "../api/object.ts";
 import { condition } from "../api/rules/conditions.ts";
@@ -198,4 +198,31 @@ test("a HorizontalPodAutoscaler counts its generations", async () => {
   const apply = async (maxReplicas: number) =>
     (await create("autoscaling/v2", "HorizontalPodAutoscaler", "web", { spec: { scaleTargetRef, maxReplicas } }))[0]!.metadata.generation;
   expect([await apply(2), await apply(2), await apply(3)]).toEqual([1, 1, 2]);
+});
+
+test("1.33 schedules and runs pods without the APIs of devices and volume attributes", async () => {
+  await using old = await Cluster.start({ kubernetesVersion: "1.33", nodes: 1, simulated: true });
+  const spec = { containers: [{ name: "c", image: "i" }] };
+  await old.apply({ apiVersion: "v1", kind: "Pod", metadata: { name: "fits" }, spec } as KubeObject);
+  await old.apply({ apiVersion: "v1", kind: "Pod", metadata: { name: "lost" }, spec: { ...spec, nodeSelector: { a: "a" } } } as KubeObject);
+  expect((await old.waitFor("v1/Pod", "fits", "Ready")).status?.observedGeneration).toBeUndefined();
+  const lost = await old.waitFor("v1/Pod", "lost", (pod) => condition(pod, "PodScheduled")?.status === "False");
+  expect(condition(lost, "PodScheduled")!.message).toContain("selector. preemption:");
+});
+
+test("1.33 allocates devices with its feature gate, and a generated claim blocks its pod's deletion", async () => {
+  const featureGates = { DynamicResourceAllocation: true };
+  await using old = await Cluster.start({ kubernetesVersion: "1.33", featureGates, nodes: 1, simulated: true });
+  const apply = (apiVersion: string, kind: string, spec: object) =>
+    old.apply({ apiVersion, kind, metadata: { name: "a" }, spec } as KubeObject);
+  const pool = { name: "pool", generation: 1, resourceSliceCount: 1 };
+  await apply("resource.k8s.io/v1", "ResourceSlice", { driver: "a", nodeName: NODE, pool, devices: [{ name: "d" }] });
+  await apply("resource.k8s.io/v1", "DeviceClass", {});
+  await apply("resource.k8s.io/v1", "ResourceClaimTemplate", {
+    spec: { devices: { requests: [{ name: "r", exactly: { deviceClassName: "a" } }] } },
+  });
+  await apply("v1", "Pod", { containers: [{ name: "c", image: "i" }], resourceClaims: [{ name: "c", resourceClaimTemplateName: "a" }] });
+  await old.waitFor("v1/Pod", "a", "Ready");
+  const { items } = await old.in("resource.k8s.io/v1/ResourceClaim", "default").list();
+  expect(items).toMatchObject([{ metadata: { ownerReferences: [{ blockOwnerDeletion: true }] }, status: { allocation: {} } }]);
 });

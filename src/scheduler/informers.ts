@@ -1,14 +1,12 @@
 // The informers that the scheduler uses.
 import type { FeatureGates } from "../api/features/gates.ts";
-import { hasTaintRules } from "../api/features/taint-rules.ts";
 import { volumeIndexes } from "../api/rules/volumes.ts";
-import type { InformerFactory } from "../client/informer.ts";
+import { InformerFactory } from "../client/informer.ts";
 import {
   csiDrivers,
   csiNodes,
   csiStorageCapacities,
   deviceClasses,
-  deviceTaintRules,
   namespaces,
   nodes,
   persistentVolumeClaims,
@@ -24,6 +22,7 @@ import {
   storageClasses,
   volumeAttachments,
 } from "../client/resources.ts";
+import { taintRulesIn } from "../client/served-versions.ts";
 import type { DeviceListers } from "./devices/inventory.ts";
 import type { DefaultSelectorListers } from "./spread-constraints.ts";
 import type { StorageListers } from "./volumes.ts";
@@ -46,6 +45,7 @@ export class SchedulerInformers {
   readonly taintRules;
   /** Informers for Services and workload controllers. Default topology spread constraints use the selectors of these objects. */
   readonly #defaultSelectorInformers;
+  readonly #hasDevices: boolean;
 
   constructor(informers: InformerFactory, gates: FeatureGates) {
     this.nodes = informers.for(nodes);
@@ -60,10 +60,14 @@ export class SchedulerInformers {
     this.capacities = informers.for(csiStorageCapacities);
     this.csiNodes = informers.for(csiNodes);
     this.attachments = informers.for(volumeAttachments);
-    this.resourceClaims = informers.for(resourceClaims);
-    this.deviceClasses = informers.for(deviceClasses);
-    this.resourceSlices = informers.for(resourceSlices);
-    this.taintRules = hasTaintRules(gates) ? informers.for(deviceTaintRules) : undefined;
+    this.#hasDevices = gates.enabled("DynamicResourceAllocation");
+    // Without the feature, the API may not be served. The informers of a factory that never starts stay empty.
+    const devices = this.#hasDevices ? informers : new InformerFactory(informers.transport);
+    this.resourceClaims = devices.for(resourceClaims);
+    this.deviceClasses = devices.for(deviceClasses);
+    this.resourceSlices = devices.for(resourceSlices);
+    const taintRules = taintRulesIn(gates);
+    this.taintRules = taintRules && devices.for(taintRules);
     this.#defaultSelectorInformers = {
       services: informers.for(services),
       replicationControllers: informers.for(replicationControllers),
@@ -108,6 +112,6 @@ export class SchedulerInformers {
     const general = [this.nodes, this.pods, this.podDisruptionBudgets, this.namespaces, ...Object.values(this.#defaultSelectorInformers)];
     const storage = [this.pvcs, this.volumes, this.storageClasses, this.drivers, this.capacities, this.csiNodes, this.attachments];
     const devices = [this.resourceClaims, this.deviceClasses, this.resourceSlices, ...(this.taintRules ? [this.taintRules] : [])];
-    await Promise.all([...general, ...storage, ...devices].map((informer) => informer.synced));
+    await Promise.all([...general, ...storage, ...(this.#hasDevices ? devices : [])].map((informer) => informer.synced));
   }
 }

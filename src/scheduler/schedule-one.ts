@@ -106,7 +106,7 @@ export class SchedulingAlgorithm {
       const limits = info.hasPvcs ? this.#options.volumes.volumeLimitFilter(info.pod, info.profile) : undefined;
       const diagnosis = diagnose(info, this.#options.cache, { volumes, limits, topology, pluginRejections });
       // After a PreFilter failure, upstream's DynamicResources has no cycle state, and fails PostFilter with this error.
-      if (diagnosis.failedPreFilter && info.profile.enabledPlugins.postFilter.has(DYNAMIC_RESOURCES_PLUGIN))
+      if (diagnosis.failedPreFilter && hasDraPostFilter(info))
         return { ...diagnosis, postFilterMessage: "not found", keepsNomination: true };
       const otherFilters = (node: NodeInfo) =>
         limits?.(node) ??
@@ -171,8 +171,9 @@ export class SchedulingAlgorithm {
   }
 }
 
+const hasDraPostFilter = ({ profile }: PodInfo): boolean =>
+  profile.enabledPlugins.postFilter.has(DYNAMIC_RESOURCES_PLUGIN) && profile.gates.enabled("DynamicResourceAllocation");
+
 /** Before 1.37, upstream prefixes preemption's message with that of DynamicResources. */
-const withDraMessage = ({ profile }: PodInfo, reason: string) =>
-  profile.enabledPlugins.postFilter.has(DYNAMIC_RESOURCES_PLUGIN) && !profile.gates.has("NoDeallocationMessage")
-    ? `no new claims to deallocate, ${reason}`
-    : reason;
+const withDraMessage = (info: PodInfo, reason: string) =>
+  hasDraPostFilter(info) && !info.profile.gates.has("NoDeallocationMessage") ? `no new claims to deallocate, ${reason}` : reason;

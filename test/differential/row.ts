@@ -5,9 +5,9 @@ export interface Row<Pattern = unknown> {
   /** For users, in Markdown: what kubun does differently. */
   difference: string;
   reason: string;
-  /** Accepted only against this version of upstream, which kubun cannot run as, or with `--emulated-version`. Such rows are not in the docs. */
-  onlyAgainst?: "1.34" | "emulation";
+  /** Accepted only with `--emulated-version`. Such rows are not in the docs. */
+  onlyAgainst?: "emulation";
 }
 
 /** The versions of a pattern that names none. Against a new release it accepts nothing, until someone has checked it and added the release. */
-export const comparedVersions: readonly string[] = ["1.34", "1.35", "1.36", "1.37", "1.38"];
+export const comparedVersions: readonly string[] = ["1.33", "1.34", "1.35", "1.36", "1.37", "1.38"];

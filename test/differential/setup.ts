@@ -1,12 +1,11 @@
 // What the differential tests share: the Kubernetes version to compare, and how many cases to generate.
-import { isKubernetesVersion, kubernetesVersions } from "../../src/api/version.ts";
-import { isExhaustive } from "../../src/testing/needs.ts";
+import { existsSync } from "node:fs";
+import { isKubernetesVersion, kubernetesVersions, minorOf } from "../../src/api/version.ts";
+import { isExhaustive, type Need } from "../../src/testing/needs.ts";
+import { seed } from "../../src/testing/seed.ts";
 import { upstream } from "../e2e/support/upstream.ts";
 
 export { upstream, upstreamProgram } from "../e2e/support/upstream.ts";
-
-/** conda-forge's newest. kubun cannot run as that version, so it runs as the next. */
-export const OLDER_UPSTREAM = "1.34";
 
 export interface Versions {
   /** What upstream's program behaves as: "1.37". */
@@ -26,10 +25,33 @@ export function versionsOf(program: string): Versions {
   const version = emulated ?? binary;
   return {
     upstream: version,
-    kubun: version === OLDER_UPSTREAM ? "1.35" : isKubernetesVersion(version) ? version : kubernetesVersions.at(-1)!,
+    kubun: isKubernetesVersion(version) ? version : kubernetesVersions.at(-1)!,
     flags: emulated ? [`--emulated-version=${emulated}`] : [],
   };
 }
+
+/**
+ * The feature gates for both sides. Beside 1.34, an odd seed turns on those that 1.35 does, so that the default version's features are
+ * compared too. An even seed compares the defaults.
+ */
+export const gatesBeside = ({ upstream }: Versions, onSince135: readonly string[]): Record<string, boolean> =>
+  upstream === "1.34" && seed % 2 === 1 ? Object.fromEntries(onSince135.map((gate) => [gate, true])) : {};
+
+export const gatesFlag = (gates: Readonly<Record<string, boolean>>): string =>
+  `--feature-gates=${Object.entries(gates).map((pair) => pair.join("="))}`;
+
+/** Holds without a peer too, so that a test reports only that it is missing. */
+const upstreamThat = (holds: (minor: number) => boolean): boolean =>
+  !existsSync(upstream("kube-apiserver")) || holds(minorOf(versionsOf("kube-apiserver").upstream));
+
+export const upstreamSince = (version: string): Need => [
+  `kube-apiserver ${version} or later`,
+  upstreamThat((minor) => minor >= minorOf(version)),
+];
+export const upstreamBefore = (version: string): Need => [
+  `kube-apiserver before ${version}`,
+  upstreamThat((minor) => minor < minorOf(version)),
+];
 
 /** How many requests, scenarios or pods a test generates: KUBUN_CASES, or else its sample for CI or its number for `test:all`. */
 export const cases = (sample: number, all: number): number => Number(process.env.KUBUN_CASES ?? (isExhaustive ? all : sample));

@@ -1,15 +1,15 @@
-// client-go and kubectl of each Kubernetes version, with a cluster of that version.
+// client-go and kubectl of each Kubernetes version from 1.35, with a cluster of that version.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
-import { kubernetesVersions, minorOf, releaseOf } from "../../src/api/version.ts";
+import { minorOf, releaseOf } from "../../src/api/version.ts";
 import { exhaustive, lacks } from "../../src/testing/needs.ts";
 import { ok, TestCluster } from "./support/cluster.ts";
-import { clientDirectory } from "./support/go-clients.ts";
+import { clientDirectory, clientVersions } from "./support/go-clients.ts";
 import { BOX, buildBox } from "./support/images.ts";
 
 const SERVE = "echo -n hello >/tmp/index.html; echo serving; exec busybox httpd -f -p 8080 -h /tmp";
 
-for (const version of kubernetesVersions) {
+for (const version of clientVersions) {
   const bin = clientDirectory(version);
   describe.skipIf(lacks(exhaustive, join(bin, "client-go")))(`Kubernetes ${version}`, () => {
     let cluster: TestCluster;

@@ -169,7 +169,7 @@ function upgradeTests(released: string, flags: readonly string[]): void {
         cluster.kubun(["up", "--detach", `--data-dir=${cluster.dataDir}`, `--kubernetes-version=${version}`], { timeout: 180_000 });
       const refusal = (text: string) => ({ stderr: expect.stringContaining(text) });
       expect(await up("1.37")).toMatchObject(refusal("upgrade to 1.36 first"));
-      for (const version of kubernetesVersions.slice(1)) {
+      for (const version of kubernetesVersions.slice(kubernetesVersions.indexOf("1.36"))) {
         const r = await up(version);
         expect(r, r.stderr).toMatchObject({ code: 0 });
         expect(await cluster.kubectl(["get", "--raw", "/version"])).toContain(releaseOf(version));

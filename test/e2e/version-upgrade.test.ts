@@ -1,10 +1,11 @@
-// An upgrade of the Kubernetes version on several machines, as docs/upgrade.md describes it.
+// An upgrade of the Kubernetes version, on one machine and on several, as docs/upgrade.md describes it.
 import { expect, test } from "bun:test";
-import { releaseOf } from "../../src/api/version.ts";
+import { kubernetesVersions, releaseOf } from "../../src/api/version.ts";
 import { containers, exhaustive, hosts, lacks } from "../../src/testing/needs.ts";
-import { until } from "./support/cluster.ts";
+import { TestCluster, until } from "./support/cluster.ts";
 import { FAILOVER, kubectl, statusOf, untilHealthy } from "./support/control-plane-hosts.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
+import { BOX, buildBox } from "./support/images.ts";
 
 const poll = <T>(what: string, probe: () => Promise<T | false>): Promise<T> => until(what, probe, FAILOVER);
 
@@ -54,6 +55,29 @@ test.skipIf(lacks(...containers, ...hosts, "kubectl", "nft", exhaustive))(
     await poll("every kubelet", async () => (await kubelets()).every((version) => version.startsWith(releaseOf("1.37"))));
     expect((await statusOf(worker)).ready).toBe(true);
     expect(await container()).toBe(before);
+  },
+  900_000,
+);
+
+test.skipIf(lacks(...containers, "kubectl", exhaustive))(
+  "a cluster goes from the oldest version to the newest, and its Deployment keeps its container",
+  async () => {
+    const [oldest, ...later] = kubernetesVersions;
+    await using cluster = await TestCluster.up([`--kubernetes-version=${oldest}`]);
+    await buildBox(cluster);
+    await cluster.kubectl(["create", "deployment", "kept", `--image=${BOX}`, "--", "sleep", "3600"]);
+    await cluster.kubectl(["rollout", "status", "deployment/kept", "--timeout=100s"]);
+    const state = () =>
+      cluster.kubectl(["get", "deployments,replicasets,pods", "-o", "jsonpath={..metadata.generation} {..metadata.uid} {..containerID}"]);
+    const before = await state();
+    for (const version of later) {
+      const up = ["up", "--detach", `--data-dir=${cluster.dataDir}`, `--kubernetes-version=${version}`];
+      const result = await cluster.kubun(up, { timeout: 180_000 });
+      expect(result, result.stderr).toMatchObject({ code: 0 });
+      await until(`the node at ${version}`, async () => (await cluster.kubectl(["get", "nodes"])).includes(releaseOf(version)));
+      await cluster.kubectl(["label", "deployment/kept", `version=${version}`, "--overwrite"]);
+    }
+    expect(await state()).toBe(before);
   },
   900_000,
 );

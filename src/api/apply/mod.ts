@@ -55,6 +55,8 @@ export interface ManagerOptions extends VersionSchema {
 export interface ApplyOptions extends ManagerOptions {
   /** Takes ownership of conflicting fields from other managers instead of failing. */
   force?: boolean;
+  /** Rejects an element of a keyed list that omits any key, as 1.33 does. */
+  requiresAllKeys?: boolean;
 }
 
 export interface ApplyResult {
@@ -349,7 +351,7 @@ function describeObject({ metadata, kind }: Json, { apiVersion }: ManagerOptions
 
 function configuredPaths(type: MergeType, patch: Json, options: ApplyOptions): FieldSet {
   try {
-    validateTyped(type, patch);
+    validateTyped(type, patch, { requiresAllKeys: options.requiresAllKeys });
     return fieldSetOf(type, patch);
   } catch (error) {
     if (!(error instanceof TypedError)) throw error;

@@ -40,12 +40,23 @@ function keyProblem(type: ListType | SetType, element: unknown): string {
   return `associative list with keys has an element that omits all key fields [${keys}] (and doesn't have default values for any key fields)`;
 }
 
+interface ValidateOptions {
+  readonly allowDuplicates?: boolean;
+  /** An element of a keyed list needs each of its keys, not only one. */
+  readonly requiresAllKeys?: boolean | undefined;
+}
+
+const missingKey = (type: ListType | SetType, element: unknown): string | undefined =>
+  type.kind === "list" && isObject(element)
+    ? type.keys.find((key) => element[key] === undefined && type.defaults[key] === undefined)
+    : undefined;
+
 class Validator {
   readonly #path: string[] = [];
-  readonly #allowDuplicates: boolean;
+  readonly #options: ValidateOptions;
 
-  constructor(allowDuplicates: boolean) {
-    this.#allowDuplicates = allowDuplicates;
+  constructor(options: ValidateOptions) {
+    this.#options = options;
   }
 
   value(type: MergeType | undefined, value: unknown): void {
@@ -72,9 +83,14 @@ class Validator {
   #keys(type: ListType | SetType, list: readonly unknown[]): string[] {
     const seen = new Set<string>();
     return list.map((element, i) => {
+      const missing = this.#options.requiresAllKeys && missingKey(type, element);
+      if (missing)
+        this.#fail(
+          `element ${i}: associative list with keys has an element that omits key field "${missing}" (and doesn't have default value)`,
+        );
       const key = (type.kind === "set" ? typeof element !== "object" : isObject(element)) ? listElementKey(type, element) : undefined;
       if (key === undefined) this.#fail(`element ${i}: ${keyProblem(type, element)}`);
-      if (seen.has(key) && !this.#allowDuplicates) this.#fail(`duplicate entries for key ${formatPath([key])}`);
+      if (seen.has(key) && !this.#options.allowDuplicates) this.#fail(`duplicate entries for key ${formatPath([key])}`);
       seen.add(key);
       return key;
     });
@@ -86,5 +102,5 @@ class Validator {
 }
 
 /** @throws {TypedError} for the first value that does not fit */
-export const validateTyped = (type: MergeType, object: unknown, { allowDuplicates = false } = {}): void =>
-  new Validator(allowDuplicates).value(type, object);
+export const validateTyped = (type: MergeType, object: unknown, options: ValidateOptions = {}): void =>
+  new Validator(options).value(type, object);

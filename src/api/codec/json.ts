@@ -89,17 +89,19 @@ const bool: Decode = (d, v, f) => {
 };
 const isNumeric = (v: unknown): v is number | bigint => typeof v === "number" || typeof v === "bigint";
 const fitsInt32 = (v: number | bigint): boolean => (Number(v) | 0) === Number(v);
+/** Go quotes the literal, and JavaScript would round the digits of 2^63. */
+const allDigits = (v: number | bigint): number | bigint => (v === 2 ** 63 ? BigInt(v) : v);
 
 const int32: Decode = (d, v, f) => {
   if (!isNumeric(v)) throw d.mismatch(kindOfValue(v), f.goType);
-  if (!fitsInt32(v)) throw d.mismatch(`number ${v}`, f.goType);
+  if (!fitsInt32(v)) throw d.mismatch(`number ${allDigits(v)}`, f.goType);
   return Number(v);
 };
 const int64: Decode = (d, v, f) => {
   if (!isNumeric(v)) throw d.mismatch(kindOfValue(v), f.goType);
   // A decoder gives a BigInt for the least int64, so the double -2^63 is an integer below it.
   const fits = typeof v === "bigint" ? fitsInt64(v) : Number.isInteger(v) && Math.abs(v) < 2 ** 63;
-  if (!fits) throw d.mismatch(`number ${v}`, f.goType);
+  if (!fits) throw d.mismatch(`number ${allDigits(v)}`, f.goType);
   return roundInt64(v);
 };
 const double: Decode = (d, v, f) => {
@@ -147,7 +149,7 @@ const quantity: Decode = (_d, v) => {
 const intOrString: Decode = (d, v) => {
   if (typeof v === "string") return v;
   if (!isNumeric(v)) throw valueMismatch(d, v, "int32");
-  if (!fitsInt32(v)) throw new DecodeError(`json: cannot unmarshal number ${v} into Go value of type int32`);
+  if (!fitsInt32(v)) throw new DecodeError(`json: cannot unmarshal number ${allDigits(v)} into Go value of type int32`);
   return Number(v);
 };
 /** Errors from Go's custom unmarshalers do not name the field. */

@@ -19,7 +19,7 @@ const isHugePages = (name: string) => name.startsWith("hugepages-");
 
 /** If a pod has pod-level resources, its requests default to its containers' total, or else to its limits. */
 export function defaultPodResources(spec: core.PodSpec, gates: Pick<FeatureGates, "enabled">): void {
-  if (Object.keys({ ...spec.resources?.limits, ...spec.resources?.requests }).length === 0) return;
+  if (!gates.enabled("PodLevelResources") || Object.keys({ ...spec.resources?.limits, ...spec.resources?.requests }).length === 0) return;
   const podLevel = { ...spec.resources };
   spec.resources = podLevel;
   const hasDefaultingFix = gates.enabled("PodLevelResourcesFixDefaulting");

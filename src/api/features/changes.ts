@@ -1,7 +1,40 @@
 // Behavior that a Kubernetes version changed without a feature gate. Code reads a row with `gates.has(name)`.
+// The rows of 1.34 are what upstream's 1.33.4 and 1.34.3 do differently. Those of 1.35 are where 1.34.3 differs from the source of 1.35.
 import { existsIn, type KubernetesVersion } from "../version.ts";
 
 export const versionChanges = {
+  "1.34": {
+    VolumeAttributesClassV1: "VolumeAttributesClass is served as v1.",
+    CRDFormatWarning: "A CRD with an unrecognized format gets a warning.",
+    ErrorsOmitFieldName: "Errors are reworded, most so as not to repeat the name of their field or that it is required.",
+    SingularLimits: "A limit of one is '1 item' or '1 byte'.",
+    ContainerRestartPolicy: "A container's restartPolicy is dropped without ContainerRestartRules, not rejected.",
+    HPAReferenceVersionValidated: "The apiVersion of an autoscaler's references is validated.",
+    StatefulSetTemplatesValidated: "A StatefulSet's pod spec and volumeClaimTemplates are validated.",
+    HeadlessServiceWarnings: "Fields that a headless Service ignores get a warning.",
+    TerminatingCRDForbidden: "Creating an object of a terminating CRD gets 403, not 405.",
+    UserNamespaceForbidsDevices: "A pod with hostUsers: false cannot have volumeDevices.",
+    ResizeStatusesErrorPath: "The error for a PVC's allocatedResourceStatuses spells the field correctly.",
+    NoAppArmorAnnotations: "A pod's AppArmor profiles are not copied to annotations.",
+    CronJobConditionDefault: "The status in a CronJob's podFailurePolicy has its default, as in a Job.",
+    OptionalListKeys: "An applied element of a keyed list may omit some of its keys.",
+  },
+  "1.35": {
+    GateDependencies: "A feature gate cannot be on while one that it depends on is off.",
+    PreferCloseDeprecated: "A trafficDistribution of PreferClose gets a warning.",
+    RuntimeClassTolerationsPath: "The path of an error in a RuntimeClass's tolerations does not repeat that field.",
+    DeclarativeDeviceValidation: "Declarative validation gives the errors for device requests and claims.",
+    DeviceTaintEffectNone: "A device's taint can have the effect None.",
+    CountersInOwnSlice: "A ResourceSlice has either devices or shared counters.",
+    ClaimDoesNotBlockPod: "A generated ResourceClaim does not set blockOwnerDeletion for its pod.",
+    CRDNameFormats: "The formats k8s-short-name and k8s-long-name of a CRD are checked.",
+    CELErrorShowsValue: "The error of a CRD's rule shows a scalar's value, not its type.",
+    LabelErrorsReworded: "The errors for label keys and values count bytes, and speak of a label key.",
+    PodLevelResizeGateNamed: "The refusal to resize a pod with pod-level resources names its feature gate.",
+    EmptyDriverNameOnlyRequired: "An empty driver name is only Required, not also Invalid.",
+    DeviceRequestFieldsDropped:
+      "A claim's tolerations and distinctAttribute are dropped while their gates are off, and allocationTimestamp is not.",
+  },
   "1.36": {
     NonStandardIPInvalid: "The warning for a non-standard IP address or CIDR calls it invalid.",
     ZPagesV1beta1: "/flagz and /statusz are also served as v1beta1.",
@@ -30,6 +63,7 @@ export const versionChanges = {
     DeviceTimeoutRetried: "A pod whose device allocation timed out is retried without a cluster event.",
     BalanceChangeScored: "NodeResourcesBalancedAllocation scores the change in a node's balance.",
     ImageVolumesScored: "ImageLocality counts image volumes.",
+    DeviceTaintRuleV1beta2: "DeviceTaintRule is served as v1beta2.",
   },
   "1.37": {
     DeviceTaintRuleV1: "DeviceTaintRule is served as v1.",

@@ -25,6 +25,17 @@ export const keptFields: Readonly<Record<string, string>> = {
   "TokenRequestSpec.attestations": "the request is not stored, and tokens have no attestations",
 };
 
+const keptUntil135: readonly string[] = [
+  "DeviceConstraint.distinctAttribute",
+  "DeviceSubRequest.tolerations",
+  "ExactDeviceRequest.tolerations",
+];
+
+function isKept(name: string, gates: FeatureGates): boolean {
+  if (gates.has("DeviceRequestFieldsDropped")) return name in keptFields;
+  return keptUntil135.includes(name) || (name in keptFields && name !== "AllocationResult.allocationTimestamp");
+}
+
 /**
  * Fields whose parent struct is dropped with them. "always" is for an object reference, which would point to a different object
  * without the field. "empty" drops the parent only if it has no other fields.
@@ -74,7 +85,7 @@ const selectDisabled: Select = (message, gates, root) => ({
   disabled: message.jsonFields.flatMap((field) => {
     if (!field.featureGate || gates.allEnabled(field.featureGate)) return [];
     const name = fieldName(message, field);
-    if (name in keptFields || (onlyIn[name] ?? root.name) !== root.name) return [];
+    if (isKept(name, gates) || (onlyIn[name] ?? root.name) !== root.name) return [];
     return [{ field, ...(parents[name] ? { dropParent: parents[name] } : {}) }];
   }),
   customDrop:

@@ -55,9 +55,9 @@ describe("the version", () => {
   const isOn = (gate: string) => kubernetesVersions.map((version) => new FeatureGates({}, version).allEnabled(gate));
 
   test("decides the defaults, as in its newest patch", () => {
-    expect(isOn("MutatingAdmissionPolicy")).toEqual([false, true, true, true]);
-    expect(isOn("MaxUnavailableStatefulSet")).toEqual([false, false, true, true]);
-    expect(isOn("SchedulerAsyncAPICalls").slice(0, 2)).toEqual([false, false]);
+    expect(isOn("MutatingAdmissionPolicy")).toEqual([false, false, false, true, true, true]);
+    expect(isOn("MaxUnavailableStatefulSet")).toEqual([false, false, false, false, true, true]);
+    expect(isOn("SchedulerAsyncAPICalls").slice(0, 4)).toEqual([false, false, false, false]);
   });
 
   test("does not know a gate before it was added", () => {
@@ -67,9 +67,14 @@ describe("the version", () => {
   });
 
   test("keeps the feature of a removed gate as it was", () => {
-    expect(isOn("SidecarContainers")).toEqual([true, true, true, true]);
+    expect(isOn("SidecarContainers")).toEqual([true, true, true, true, true, true]);
     expect(() => new FeatureGates({ SidecarContainers: true }, "1.37")).toThrow("unrecognized feature gate: SidecarContainers");
     expect(new FeatureGates({}, "1.37").metrics()).not.toContain("SidecarContainers");
+  });
+
+  test("checks dependencies between gates from 1.35", () => {
+    expect(new FeatureGates({ ClusterTrustBundleProjection: true }, "1.34").enabled("ClusterTrustBundleProjection")).toBe(true);
+    expect(() => new FeatureGates({ ClusterTrustBundleProjection: true }, "1.35")).toThrow("depends on features that are disabled");
   });
 
   test("locks gates", () => {
@@ -78,7 +83,14 @@ describe("the version", () => {
   });
 
   test("has its own changes and those of earlier versions", () =>
-    expect(kubernetesVersions.map((version) => new FeatureGates({}, version).has("CSINodeStatus"))).toEqual([false, false, true, true]));
+    expect(kubernetesVersions.map((version) => new FeatureGates({}, version).has("CSINodeStatus"))).toEqual([
+      false,
+      false,
+      false,
+      false,
+      true,
+      true,
+    ]));
 });
 
 test("metrics report each gate, its stage and whether it is enabled", () => {

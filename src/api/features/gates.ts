@@ -61,6 +61,7 @@ export class FeatureGates {
     for (const [name, { stage, enabledByDefault, removed }] of gates)
       if (removed ? enabledByDefault : (this.#overrides.get(name) ?? stageOverrides.get(stage) ?? enabledByDefault))
         this.#enabledGates.add(name);
+    if (!this.has("GateDependencies")) return;
     const errors: string[] = [];
     for (const name of this.#enabledGates) {
       const off = (gates.get(name)?.dependsOn ?? []).filter((other) => !this.#enabledGates.has(other));

@@ -10,7 +10,10 @@ type Container = Partial<coreV1.Container>;
 function dropImageVolumes(spec: coreV1.PodSpec): void {
   const images = new Set((spec.volumes ?? []).filter((volume) => volume.image).map((volume) => volume.name));
   if (images.size === 0) return;
-  const without = <T extends { name: string }>(list: readonly T[]) => list.filter(({ name }) => !images.has(name));
+  const without = <T extends { name: string }>(list: readonly T[]): T[] | undefined => {
+    const rest = list.filter(({ name }) => !images.has(name));
+    return rest.length > 0 ? rest : undefined;
+  };
   spec.volumes = without(spec.volumes!);
   for (const container of allContainers(spec)) if (container.volumeMounts) container.volumeMounts = without(container.volumeMounts);
 }
@@ -36,7 +39,7 @@ export const hasDisabledPodFeatures = (gates: FeatureGates): boolean =>
 
 export function dropFromPodSpec(spec: coreV1.PodSpec, old: coreV1.PodSpec | undefined, gates: FeatureGates): void {
   if (!gates.allEnabled("ImageVolume") && !old?.volumes?.some((volume) => volume.image)) dropImageVolumes(spec);
-  if (!gates.allEnabled("ContainerRestartRules") && !(old && usesRestartRules(old)))
+  if (gates.has("ContainerRestartPolicy") && !gates.allEnabled("ContainerRestartRules") && !(old && usesRestartRules(old)))
     for (const container of allContainers(spec)) if (needsRestartRulesGate(spec, container)) delete container.restartPolicy;
   if (spec.podNetwork === "Default" && old?.podNetwork === undefined && dropsPodNetwork(gates)) delete spec.podNetwork;
   if (!gates.enabled("ProcMountType") && !(old && allContainers(old).some(isUnmasked)))

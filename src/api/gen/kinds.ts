@@ -10,6 +10,7 @@ import type * as autoscalingV1 from "./autoscaling/v1.ts";
 import type * as autoscalingV2 from "./autoscaling/v2.ts";
 import type * as batchV1 from "./batch/v1.ts";
 import type * as certificatesV1 from "./certificates/v1.ts";
+import type * as certificatesV1beta1 from "./certificates/v1beta1.ts";
 import type * as coordinationV1 from "./coordination/v1.ts";
 import type * as coreV1 from "./core/v1.ts";
 import type * as discoveryV1 from "./discovery/v1.ts";
@@ -18,12 +19,16 @@ import type * as flowcontrolV1 from "./flowcontrol/v1.ts";
 import type * as metricsV1 from "./metrics/v1.ts";
 import type * as metricsV1beta1 from "./metrics/v1beta1.ts";
 import type * as networkingV1 from "./networking/v1.ts";
+import type * as networkingV1beta1 from "./networking/v1beta1.ts";
 import type * as nodeV1 from "./node/v1.ts";
 import type * as policyV1 from "./policy/v1.ts";
 import type * as rbacV1 from "./rbac/v1.ts";
 import type * as resourceV1 from "./resource/v1.ts";
+import type * as resourceV1beta1 from "./resource/v1beta1.ts";
+import type * as resourceV1beta2 from "./resource/v1beta2.ts";
 import type * as schedulingV1 from "./scheduling/v1.ts";
 import type * as storageV1 from "./storage/v1.ts";
+import type * as storageV1beta1 from "./storage/v1beta1.ts";
 import type * as storagemigrationV1 from "./storagemigration/v1.ts";
 import type * as storagemigrationV1beta1 from "./storagemigration/v1beta1.ts";
 
@@ -37,6 +42,8 @@ export interface Kinds {
   "admissionregistration.k8s.io/v1/MutatingAdmissionPolicyBinding": admissionregistrationV1.MutatingAdmissionPolicyBinding;
   "admissionregistration.k8s.io/v1beta1/MutatingAdmissionPolicy": admissionregistrationV1beta1.MutatingAdmissionPolicy;
   "admissionregistration.k8s.io/v1beta1/MutatingAdmissionPolicyBinding": admissionregistrationV1beta1.MutatingAdmissionPolicyBinding;
+  "admissionregistration.k8s.io/v1beta1/ValidatingAdmissionPolicy": admissionregistrationV1beta1.ValidatingAdmissionPolicy;
+  "admissionregistration.k8s.io/v1beta1/ValidatingAdmissionPolicyBinding": admissionregistrationV1beta1.ValidatingAdmissionPolicyBinding;
   "apiextensions.k8s.io/v1/CustomResourceDefinition": apiextensionsV1.CustomResourceDefinition;
   "apiregistration.k8s.io/v1/APIService": apiregistrationV1.APIService;
   "apps/v1/StatefulSet": appsV1.StatefulSet;
@@ -57,6 +64,7 @@ export interface Kinds {
   "certificates.k8s.io/v1/CertificateSigningRequest": certificatesV1.CertificateSigningRequest;
   "certificates.k8s.io/v1/ClusterTrustBundle": certificatesV1.ClusterTrustBundle;
   "certificates.k8s.io/v1/PodCertificateRequest": certificatesV1.PodCertificateRequest;
+  "certificates.k8s.io/v1beta1/ClusterTrustBundle": certificatesV1beta1.ClusterTrustBundle;
   "coordination.k8s.io/v1/Lease": coordinationV1.Lease;
   "v1/PersistentVolume": coreV1.PersistentVolume;
   "v1/PersistentVolumeClaim": coreV1.PersistentVolumeClaim;
@@ -88,6 +96,8 @@ export interface Kinds {
   "networking.k8s.io/v1/IngressClass": networkingV1.IngressClass;
   "networking.k8s.io/v1/IPAddress": networkingV1.IPAddress;
   "networking.k8s.io/v1/ServiceCIDR": networkingV1.ServiceCIDR;
+  "networking.k8s.io/v1beta1/IPAddress": networkingV1beta1.IPAddress;
+  "networking.k8s.io/v1beta1/ServiceCIDR": networkingV1beta1.ServiceCIDR;
   "node.k8s.io/v1/RuntimeClass": nodeV1.RuntimeClass;
   "policy/v1/PodDisruptionBudget": policyV1.PodDisruptionBudget;
   "rbac.authorization.k8s.io/v1/Role": rbacV1.Role;
@@ -99,6 +109,15 @@ export interface Kinds {
   "resource.k8s.io/v1/DeviceClass": resourceV1.DeviceClass;
   "resource.k8s.io/v1/ResourceClaimTemplate": resourceV1.ResourceClaimTemplate;
   "resource.k8s.io/v1/DeviceTaintRule": resourceV1.DeviceTaintRule;
+  "resource.k8s.io/v1beta1/ResourceSlice": resourceV1beta1.ResourceSlice;
+  "resource.k8s.io/v1beta1/ResourceClaim": resourceV1beta1.ResourceClaim;
+  "resource.k8s.io/v1beta1/ResourceClaimTemplate": resourceV1beta1.ResourceClaimTemplate;
+  "resource.k8s.io/v1beta1/DeviceClass": resourceV1beta1.DeviceClass;
+  "resource.k8s.io/v1beta2/ResourceSlice": resourceV1beta2.ResourceSlice;
+  "resource.k8s.io/v1beta2/ResourceClaim": resourceV1beta2.ResourceClaim;
+  "resource.k8s.io/v1beta2/ResourceClaimTemplate": resourceV1beta2.ResourceClaimTemplate;
+  "resource.k8s.io/v1beta2/DeviceClass": resourceV1beta2.DeviceClass;
+  "resource.k8s.io/v1beta2/DeviceTaintRule": resourceV1beta2.DeviceTaintRule;
   "scheduling.k8s.io/v1/PriorityClass": schedulingV1.PriorityClass;
   "storage.k8s.io/v1/StorageClass": storageV1.StorageClass;
   "storage.k8s.io/v1/VolumeAttachment": storageV1.VolumeAttachment;
@@ -106,6 +125,7 @@ export interface Kinds {
   "storage.k8s.io/v1/CSINode": storageV1.CSINode;
   "storage.k8s.io/v1/CSIStorageCapacity": storageV1.CSIStorageCapacity;
   "storage.k8s.io/v1/VolumeAttributesClass": storageV1.VolumeAttributesClass;
+  "storage.k8s.io/v1beta1/VolumeAttributesClass": storageV1beta1.VolumeAttributesClass;
   "storagemigration.k8s.io/v1/StorageVersionMigration": storagemigrationV1.StorageVersionMigration;
   "storagemigration.k8s.io/v1beta1/StorageVersionMigration": storagemigrationV1beta1.StorageVersionMigration;
 }

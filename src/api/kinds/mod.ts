@@ -4,6 +4,7 @@ import type { Kinds } from "../gen/kinds.ts";
 import { kindRowKey, kindRows } from "../kind-rows.ts";
 import type { GroupVersionKind, KubeObject } from "../object.ts";
 import { messageSchema } from "../schema.ts";
+import { DEFAULT_VERSION, existsIn } from "../version.ts";
 import { rules } from "./gen/rules.ts";
 import { type Kind, makeKind, type Rules } from "./model/kind.ts";
 
@@ -31,8 +32,8 @@ export const kindOf = (gvk: GroupVersionKind): Kind | undefined => lookUpKind(ki
 /** Kinds that can be served as resources. */
 export const resourceKinds: readonly Kind[] = [...kindRows].flatMap(([name, { plural }]) => (plural === "" ? [] : [lookUpKind(name)!]));
 
-/** The resources that are served in every version, regardless of feature gates. */
-export const kinds: readonly Kind[] = resourceKinds.filter((kind) => !kind.gate && !kind.since);
+/** The resources that the default version serves, regardless of feature gates. */
+export const kinds: readonly Kind[] = resourceKinds.filter((kind) => !kind.gate && !kind.beta && existsIn(DEFAULT_VERSION, kind));
 
 /** All kinds, including lists and options. */
 export const allKinds = (): Kind[] => [...kindRows.keys()].map((name) => lookUpKind(name)!);

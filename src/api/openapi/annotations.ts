@@ -4,6 +4,8 @@ import type { FieldSchema } from "../schema.ts";
 import { existsIn, type KubernetesVersion, type VersionRange } from "../version.ts";
 
 const always: VersionRange = {};
+const until134: VersionRange = { until: "1.34" };
+const until135: VersionRange = { until: "1.35" };
 const since136: VersionRange = { since: "1.36" };
 const since137: VersionRange = { since: "1.37" };
 const since138: VersionRange = { since: "1.38" };
@@ -69,6 +71,7 @@ const required: Readonly<Record<string, VersionRange>> = {
   "batch.v1.JobCondition.type": until138,
   "batch.v1.JobTemplateSpec.spec": since138,
   "batch.v1.PodFailurePolicy.rules": until138,
+  "batch.v1.PodFailurePolicyOnPodConditionsPattern.status": until135,
   "certificates.v1.CertificateSigningRequestSpec.usages": since138,
   "core.v1.ContainerRestartRule.action": always,
   "core.v1.ContainerRestartRuleOnExitCodes.operator": always,
@@ -103,6 +106,7 @@ const required: Readonly<Record<string, VersionRange>> = {
   "networking.v1.IngressClassSpec.controller": since138,
   "networking.v1.IngressPortStatus.port": until138,
   "networking.v1.IngressPortStatus.protocol": until138,
+  "networking.v1.NetworkPolicySpec.podSelector": until134,
   "networking.v1.ParentReference.name": always,
   "networking.v1.ParentReference.resource": always,
   "policy.v1.PodDisruptionBudgetStatus.currentHealthy": until136,
@@ -142,6 +146,15 @@ const enums: Readonly<Record<string, readonly string[]>> = {
   "resource.v1.ExactDeviceRequest.allocationMode": ["All", "ExactCount"],
 };
 
+/** The versions in which a field is published without the values that it allows. */
+const withoutEnum: Readonly<Record<string, VersionRange>> = {
+  "admissionregistration.v1.MutatingWebhook.reinvocationPolicy": { since: "1.34", until: "1.35" },
+  "admissionregistration.v1.Rule.scope": until135,
+  "resource.v1.DeviceAllocationConfiguration.source": until135,
+  "resource.v1.DeviceSubRequest.allocationMode": until135,
+  "resource.v1.ExactDeviceRequest.allocationMode": until135,
+};
+
 const keyOf = (message: string, { json }: FieldSchema): string => `${message.replace("k8s.io.api.", "")}.${json}`;
 
 export function isRequired(message: string, field: FieldSchema, version: KubernetesVersion): boolean {
@@ -150,8 +163,11 @@ export function isRequired(message: string, field: FieldSchema, version: Kuberne
 }
 
 /** Returns the sorted allowed values of an enum field, or undefined if the field is not a closed enum. */
-export const enumOf = (message: string, field: FieldSchema): readonly string[] | undefined =>
-  field.values?.closed ? field.values.values.toSorted() : enums[keyOf(message, field)];
+export function enumOf(message: string, field: FieldSchema, version: KubernetesVersion): readonly string[] | undefined {
+  const key = keyOf(message, field);
+  if (key in withoutEnum && existsIn(version, withoutEnum[key]!)) return undefined;
+  return field.values?.closed ? field.values.values.toSorted() : enums[key];
+}
 
-/** Serializes the `required` and `enums` tables, so that the OpenAPI documents' hashes change when the tables do. */
-export const annotationsText = (): string => JSON.stringify([required, enums]);
+/** Serializes the tables, so that the OpenAPI documents' hashes change when the tables do. */
+export const annotationsText = (): string => JSON.stringify([required, enums, withoutEnum]);

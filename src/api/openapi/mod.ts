@@ -8,7 +8,7 @@ import { hexDigest } from "../../platform/hash.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
 import type { Kind } from "../kinds/model/kind.ts";
 import { apiVersion } from "../object.ts";
-import { type MessageSchema, schemaForVersion, schemaText } from "../schema.ts";
+import { type MessageSchema, messageSchema, schemaForVersion, schemaText } from "../schema.ts";
 import { type KubernetesVersion, releaseOf } from "../version.ts";
 import { annotationsText } from "./annotations.ts";
 import { docsText } from "./docs.ts";
@@ -49,6 +49,9 @@ async function cachedMap<K extends object, V>(items: Iterable<K>, cache: WeakMap
   return results;
 }
 
+/** Upstream defines these for every built-in group version, for its discovery and watch paths. */
+const sharedSchemas = ["APIResourceList", "WatchEvent"].map((name) => messageSchema(`k8s.io.apimachinery.pkg.apis.meta.v1.${name}`));
+
 class Builder {
   readonly #format: Format;
   readonly #paths = new WeakMap<Kind, { part: Uint8Array; schemas: MessageSchema[] }>();
@@ -66,8 +69,9 @@ class Builder {
       return { part: format.paths(all), schemas: [...new Set(bodies.filter((body) => typeof body === "object"))] };
     });
     const define = definitionBuilder(format.dialect, kinds, version);
-    const schemas = [...reachableMessages(paths.flatMap((p) => p.schemas.map((schema) => schemaForVersion(version, schema))))].sort(
-      (a, b) => (a.name < b.name ? -1 : 1),
+    const roots = [...paths.flatMap((p) => p.schemas), ...(kinds.some((kind) => !kind.definition) ? sharedSchemas : [])];
+    const schemas = [...reachableMessages(roots.map((schema) => schemaForVersion(version, schema)))].sort((a, b) =>
+      a.name < b.name ? -1 : 1,
     );
     // Deduplicate by definition name, because a custom kind can have the same name as a built-in schema.
     const schemasByName = new Map(schemas.map((schema) => [definitionName(schema.name), schema]));

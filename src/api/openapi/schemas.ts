@@ -50,13 +50,16 @@ const customJsonSchemas: Record<string, (dialect: Dialect) => Json> = {
   SCHEMA_OR_STRING_ARRAY: () => ({ description: "A schema, or a list of strings." }),
 };
 
-function valueSchema(message: string, f: FieldSchema, dialect: Dialect): Json {
+/** A list of strings is a message only on the wire, and has no definition of its own. */
+const isInlined = (message: MessageSchema): boolean => message.json === "STRING_LIST";
+
+function valueSchema(message: string, f: FieldSchema, dialect: Dialect, version: KubernetesVersion): Json {
   if (f.any) return { type: "object" };
   if (f.message === undefined) {
-    const values = enumOf(message, f);
+    const values = enumOf(message, f, version);
     return { ...scalars[f.type!]!, ...(values && { enum: values }) };
   }
-  return schemaRef(f.message, dialect);
+  return isInlined(f.message) ? customJsonSchemas.STRING_LIST!(dialect) : schemaRef(f.message, dialect);
 }
 
 /** In v3, $ref cannot have siblings, so further keywords need a wrapper. */
@@ -74,8 +77,8 @@ function withDefault(f: FieldSchema, schema: Json, dialect: Dialect, inList: boo
 
 const isStruct = (f: FieldSchema) => f.message!.json === "OBJECT";
 
-function property(message: string, f: FieldSchema, dialect: Dialect): Json {
-  const value = valueSchema(message, f, dialect);
+function property(message: string, f: FieldSchema, dialect: Dialect, version: KubernetesVersion): Json {
+  const value = valueSchema(message, f, dialect, version);
   let schema: Json;
   if (f.list) schema = { type: "array", items: withDefault(f, value, dialect, true) };
   else if (f.map) schema = { type: "object", additionalProperties: withDefault(f, value, dialect, true) };
@@ -140,7 +143,7 @@ function definition(schema: MessageSchema, dialect: Dialect, kindsOf: KindsOf, v
   const required: string[] = [];
   const inlines = schema.fields.some((f) => f.inline);
   for (const f of schema.jsonFields) {
-    properties[f.json] = property(inlines ? ownerOf(schema, f) : schema.name, f, dialect);
+    properties[f.json] = property(inlines ? ownerOf(schema, f) : schema.name, f, dialect, version);
     if (isRequired(schema.name, f, version)) required.push(f.json);
   }
   return {
@@ -171,7 +174,7 @@ export function reachableMessages(roots: Iterable<MessageSchema>): Set<MessageSc
     if (seen.has(schema)) return;
     seen.add(schema);
     if (schema.json !== "OBJECT") return;
-    for (const f of schema.jsonFields) if (f.message && !f.any) visit(f.message);
+    for (const f of schema.jsonFields) if (f.message && !f.any && !isInlined(f.message)) visit(f.message);
   };
   for (const r of roots) visit(r);
   return seen;

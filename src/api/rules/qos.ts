@@ -24,10 +24,11 @@ export function qosClass(spec: Partial<Pick<coreV1.PodSpec, "containers" | "init
 /** The class that a new or resized pod gets. From 1.37 on, empty pod-level resources do not count. */
 export function assignedQosClass(
   spec: Parameters<typeof qosClass>[0],
-  gates: { enabled(name: "PodLevelResourcesFixKubeletQOSClass"): boolean },
+  gates: { enabled(name: "PodLevelResources" | "PodLevelResourcesFixKubeletQOSClass"): boolean },
 ): coreV1.PodQOSClass {
   const isEmpty = Object.keys({ ...spec.resources?.requests, ...spec.resources?.limits }).length === 0;
-  return qosClass(isEmpty && gates.enabled("PodLevelResourcesFixKubeletQOSClass") ? { ...spec, resources: undefined } : spec);
+  const isIgnored = !gates.enabled("PodLevelResources") || (isEmpty && gates.enabled("PodLevelResourcesFixKubeletQOSClass"));
+  return qosClass(isIgnored ? { ...spec, resources: undefined } : spec);
 }
 
 /** Returns status.qosClass, or computes the QoS class if the field is not set yet, as in a new static pod. */

@@ -19,6 +19,7 @@ function validateReference(
   for (const key of ["kind", "name"] as const)
     if (ref?.[key]) errors.invalidEach(`${field}.${key}`, ref[key], pathSegment(ref[key]));
     else errors.required(`${field}.${key}`);
+  if (!errors.gates.has("HPAReferenceVersionValidated")) return;
   const version = ref?.apiVersion ?? "";
   if (version.split("/").length > 2) errors.invalid(`${field}.apiVersion`, version, `unexpected GroupVersion string: ${version}`);
   else if (hasGroup && !/^[^/]+\//.test(version)) errors.invalid(`${field}.apiVersion`, version, "apiVersion must specify API group");

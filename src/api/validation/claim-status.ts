@@ -7,6 +7,7 @@ import { dns1123Label } from "../names.ts";
 import { validateInterfaceAddress } from "./addresses.ts";
 import { validateConditions } from "./conditions.ts";
 import {
+  duplicatePath,
   validateBindingConditions,
   validateCapacityAmounts,
   validateDriverName,
@@ -38,7 +39,7 @@ function validateConsumers(status: resource.ResourceClaimStatus, errors: Errors)
   reservedFor.forEach((consumer, i) => {
     const at = `status.reservedFor[${i}]`;
     for (const key of ["resource", "name", "uid"] as const) if (!consumer[key]) errors.required(`${at}.${key}`);
-    if (seen.has(consumer.uid)) errors.duplicate(at, consumer);
+    if (seen.has(consumer.uid)) errors.duplicate(duplicatePath(at, "uid", errors), consumer);
     seen.add(consumer.uid);
   });
 }
@@ -104,7 +105,7 @@ function validateDeviceStatuses({ devices = [], allocation: given }: resource.Re
     const id = deviceId(report);
     validateDevice(report, at, errors);
     if (!allocated.has(id)) errors.invalid(at, id, "must be an allocated device in the claim");
-    if (seen.has(id)) errors.duplicate(at, id);
+    if (seen.has(id)) errors.duplicate(duplicatePath(at, "deviceID", errors), id);
     seen.add(id);
     if (report.networkData) validateNetworkData(report.networkData, `${at}.networkData`, errors);
     const { conditions, data } = report;

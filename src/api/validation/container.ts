@@ -74,7 +74,9 @@ function validateEnv(
       errors.invalid(
         `${at}.valueFrom`,
         "",
-        "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef`, `secretKeyRef` or `fileKeyRef`",
+        errors.gates.allEnabled("EnvFiles")
+          ? "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef`, `secretKeyRef` or `fileKeyRef`"
+          : "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef` or `secretKeyRef`",
       );
     else if (e.value) errors.invalid(`${at}.valueFrom`, "", "may not be specified when `value` is not empty");
     else if (sources.length > 1) errors.invalid(`${at}.valueFrom`, "", "may not have more than one field specified at a time");

@@ -42,8 +42,19 @@ const keyPath = (field: string, key: string, errors: Errors, max?: number): stri
 
 const quoted = (names: readonly string[]) => names.map((name) => `\`${name}\``).join(", ");
 
+export const taintEffects = ({ gates }: Errors): string[] => [
+  "NoExecute",
+  "NoSchedule",
+  ...(gates.has("DeviceTaintEffectNone") ? ["None"] : []),
+];
+
+/** The error path for a list element whose key is repeated: the element from 1.35 on, and its key in earlier versions. */
+export const duplicatePath = (element: string, key: string, { gates }: Errors): string =>
+  gates.has("DeclarativeDeviceValidation") ? element : `${element}.${key}`;
+
 export function validateDriverName(name: string, field: string, errors: Errors): void {
-  if (!name) return errors.required(field);
+  if (!name) errors.required(field);
+  if (!name && errors.gates.has("EmptyDriverNameOnlyRequired")) return;
   if (name.length > MAX_DOMAIN_LENGTH) errors.tooLong(field, MAX_DOMAIN_LENGTH);
   errors.invalidEach(field, name, dns1123Subdomain(name.toLowerCase()));
 }
@@ -63,9 +74,12 @@ export function validateQualifiedName(name: string, field: string, errors: Error
     return;
   }
   const id = name.slice(at + 1);
-  if (at === 0) errors.invalid(field, "", "the domain must not be empty");
+  const isDeclarative = errors.gates.has("DeclarativeDeviceValidation");
+  const reportEmpty = (detail: string) => (isDeclarative ? errors.invalid(field, "", detail) : errors.required(field, detail));
+  if (!name && !isDeclarative) return errors.required(field, "name required");
+  if (at === 0) reportEmpty("the domain must not be empty");
   else if (at > 0) validateDriverName(name.slice(0, at), field, errors);
-  if (at >= 0 && !id) return errors.invalid(field, "", "the name must not be empty");
+  if (at >= 0 && !id) return reportEmpty("the name must not be empty");
   if (id.length > MAX_NAME_LENGTH) errors.tooLong(field, MAX_NAME_LENGTH);
   if (!IDENTIFIER.test(id))
     errors.invalid(
@@ -107,7 +121,8 @@ function validateAttribute(a: resource.DeviceAttribute, field: string, errors: E
   for (const [key, list] of Object.entries(a))
     if (Array.isArray(list) && list.length === 0) errors.invalid(`${field}.${key}`, list, "must not be empty if specified");
   const given = Object.values(a).filter((value) => value !== undefined).length;
-  if (given !== 1) errors.invalid(field, given ? a : "", "exactly one value must be specified");
+  if (given === 0 && !errors.gates.has("DeclarativeDeviceValidation")) errors.required(field, "exactly one value must be specified");
+  else if (given !== 1) errors.invalid(field, given ? a : "", "exactly one value must be specified");
 }
 
 const hasLists = ({ attributes = {} }: resource.Device): boolean => Object.values(attributes).flatMap(Object.values).some(Array.isArray);
@@ -123,7 +138,7 @@ function validateCounters(map: Record<string, resource.Counter> | undefined, fie
 }
 
 /** Validates a list whose items have unique names. */
-function validateNamedItems<T>(
+function validateNamedItems<T extends string | object>(
   list: readonly T[] | undefined,
   max: number,
   nameOf: (item: T) => string,
@@ -136,7 +151,11 @@ function validateNamedItems<T>(
   (list ?? []).forEach((item, i) => {
     const at = `${field}[${i}]`;
     check(item, at);
-    if (seen.has(nameOf(item))) errors.duplicate(at, nameOf(item));
+    if (seen.has(nameOf(item)))
+      errors.duplicate(
+        typeof item === "string" ? at : duplicatePath(at, "counterSet" in item ? "counterSet" : "name", errors),
+        nameOf(item),
+      );
     seen.add(nameOf(item));
   });
 }
@@ -170,7 +189,7 @@ function validateSingleTermSelector({ nodeSelector: selector }: NodeSelection, f
 export function validateTaint({ key = "", value = "", effect }: resource.DeviceTaint, field: string, errors: Errors): void {
   errors.invalidEach(`${field}.key`, key, qualifiedName(key));
   if (value) errors.invalidEach(`${field}.value`, value, labelValue(value));
-  const effects = ["NoExecute", "NoSchedule", "None"];
+  const effects = taintEffects(errors);
   if (!effect) errors.required(`${field}.effect`);
   else if (!effects.includes(effect)) errors.notSupported(`${field}.effect`, effect, effects);
 }
@@ -267,7 +286,8 @@ export function validateResourceSliceSpec(spec: resource.ResourceSliceSpec, fiel
   else if (setFields.length > 1) errors.invalid(field, `{${quoted(setFields)}}`, `${exactlyOneMessage}, but multiple fields are set`);
   validateSingleTermSelector(spec, field, errors);
   validateSkippedOperations(spec.skipNodeOperations, `${field}.skipNodeOperations`, errors);
-  if (spec.sharedCounters && spec.devices) errors.invalid(field, "", "only one of `sharedCounters` or `devices` is allowed");
+  if (spec.sharedCounters && spec.devices && errors.gates.has("CountersInOwnSlice"))
+    errors.invalid(field, "", "only one of `sharedCounters` or `devices` is allowed");
   const hasAdvancedFeatures = (spec.devices ?? []).some((d) => d.taints?.length || d.consumesCounters?.length || hasLists(d));
   validateNamedItems(
     spec.devices,

@@ -3,7 +3,7 @@
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import type * as resource from "../gen/resource/v1.ts";
 import { dns1123Label, dns1123Subdomain, labelValue, qualifiedName } from "../names.ts";
-import { validateCapacityAmounts, validateDriverName, validateQualifiedName } from "./device-slice.ts";
+import { duplicatePath, taintEffects, validateCapacityAmounts, validateDriverName, validateQualifiedName } from "./device-slice.ts";
 import type { Errors } from "./errors.ts";
 
 const MAX_ITEMS = 32;
@@ -16,8 +16,10 @@ type Request = resource.ExactDeviceRequest | resource.DeviceSubRequest;
 const requestsOf = (claim: resource.DeviceClaim | undefined): readonly Request[] =>
   (claim?.requests ?? []).flatMap((r) => [...(r.exactly ? [r.exactly] : []), ...(r.firstAvailable ?? [])]);
 
-export function setDeviceClaimDefaults(claim: resource.DeviceClaim | undefined): void {
-  for (const request of requestsOf(claim)) {
+export const setDeviceClaimDefaults = (claim: resource.DeviceClaim | undefined): void => setRequestDefaults(requestsOf(claim));
+
+export function setRequestDefaults(requests: readonly Pick<Request, "allocationMode" | "count" | "tolerations">[]): void {
+  for (const request of requests) {
     request.allocationMode ||= "ExactCount";
     if (request.allocationMode === "ExactCount") request.count ||= 1;
     for (const toleration of request.tolerations ?? []) toleration.operator ||= "Equal";
@@ -76,7 +78,7 @@ function validateToleration(
   field: string,
   errors: Errors,
 ): void {
-  const effects = ["NoExecute", "NoSchedule", "None"];
+  const effects = taintEffects(errors);
   if (key) errors.invalidEach(`${field}.key`, key, qualifiedName(key));
   if (operator === "Equal") errors.invalidEach(`${field}.value`, value, labelValue(value));
   else if (operator !== "Exists") errors.notSupported(`${field}.operator`, operator, ["Equal", "Exists"]);
@@ -86,7 +88,10 @@ function validateToleration(
 
 function validateAttribute(name: string, field: string, errors: Errors): void {
   validateQualifiedName(name, field, errors);
-  if (!name.includes("/")) errors.invalid(field, name, "a fully qualified name must be a domain and a name separated by a slash");
+  if (name.includes("/")) return;
+  if (errors.gates.has("DeclarativeDeviceValidation"))
+    errors.invalid(field, name, "a fully qualified name must be a domain and a name separated by a slash");
+  else if (name) errors.invalid(field, name, "must include a domain");
 }
 
 function validateConstraint({ matchAttribute, distinctAttribute }: resource.DeviceConstraint, field: string, errors: Errors): void {
@@ -129,7 +134,7 @@ export function validateDeviceClaim(claim: resource.DeviceClaim | undefined, fie
   const seen = new Set<string>();
   const validateUniqueName = (name: string, at: string, list: Set<string>) => {
     errors.invalidEach(`${at}.name`, name, dns1123Label(name));
-    if (list.has(name)) errors.duplicate(at, name);
+    if (list.has(name)) errors.duplicate(duplicatePath(at, "name", errors), name);
     list.add(name);
   };
   for (const [key, list] of Object.entries({ requests, constraints, config }))
@@ -140,11 +145,11 @@ export function validateDeviceClaim(claim: resource.DeviceClaim | undefined, fie
     const choices = r.firstAvailable ?? [];
     if (r.exactly && choices.length) {
       errors.invalid(at, undefined, "exactly one of `exactly` or `firstAvailable` is required, but multiple fields are set");
-      errors.skip(at);
-    } else if (r.exactly) validateRequest(r.exactly, `${at}.exactly`, errors);
+      if (errors.gates.has("DeclarativeDeviceValidation")) return errors.skip(at);
+    }
+    if (r.exactly) validateRequest(r.exactly, `${at}.exactly`, errors);
     else if (choices.length === 0) errors.required(at, "exactly one of `exactly` or `firstAvailable` is required");
     const subrequestNames = new Set<string>();
-    if (r.exactly) return;
     if (choices.length > MAX_SUBREQUESTS) return errors.tooMany(`${at}.firstAvailable`, choices.length, MAX_SUBREQUESTS);
     choices.forEach((choice, j) => {
       validateUniqueName(choice.name ?? "", `${at}.firstAvailable[${j}]`, subrequestNames);

@@ -113,7 +113,9 @@ export function validatePodResize({ spec }: core.Pod, oldPod: core.Pod, errors: 
     if (!errors.gates.enabled("InPlacePodLevelResourcesVerticalScaling"))
       return errors.forbidden(
         "[]",
-        "resize of pods with pod-level resources is forbidden when InPlacePodLevelResourcesVerticalScalingEnabled feature gate is disabled",
+        errors.gates.has("PodLevelResizeGateNamed")
+          ? "resize of pods with pod-level resources is forbidden when InPlacePodLevelResourcesVerticalScalingEnabled feature gate is disabled"
+          : "pods with pod-level resources cannot be resized",
       );
     validatePodLevelResize(spec.resources, old.resources, errors);
   }

@@ -146,6 +146,7 @@ function validateHostNamespaces(spec: core.PodSpec, field: string, errors: Error
   // Upstream's errors use the Go names of these two fields.
   if (spec.hostPID) forbid(`${field}.HostPID`);
   if (spec.hostIPC) forbid(`${field}.HostIPC`);
+  if (!errors.gates.has("UserNamespaceForbidsDevices")) return;
   for (const [c, at] of containersWithPaths(spec, field)) if (c.volumeDevices?.length) forbid(`${at}.volumeDevices`);
 }
 

@@ -88,14 +88,18 @@ function validateHostnameOverride(
   errors.invalidEach(field, name, dns1123Subdomain(name));
 }
 
+export function validatePodTemplateMetadata({ metadata, spec }: core.PodTemplateSpec, field: string, errors: Errors): void {
+  validateLabels(metadata?.labels, `${field}.labels`, errors);
+  validateAnnotations(metadata?.annotations, `${field}.annotations`, errors);
+  if (spec) validatePodAnnotations(metadata?.annotations, spec, `${field}.annotations`, errors);
+}
+
 export function validatePodTemplate(t: core.PodTemplateSpec | undefined, field: string, errors: Errors): void {
   if (!t) return;
-  validateLabels(t.metadata?.labels, `${field}.labels`, errors);
-  validateAnnotations(t.metadata?.annotations, `${field}.annotations`, errors);
+  validatePodTemplateMetadata(t, field, errors);
   if (t.spec?.ephemeralContainers?.length)
     errors.forbidden(`${field}.spec.ephemeralContainers`, "ephemeral containers not allowed in pod template");
   if (!t.spec) return errors.required(`${field}.spec.containers`);
-  validatePodAnnotations(t.metadata?.annotations, t.spec, `${field}.annotations`, errors);
   validatePodSpec(t.spec, `${field}.spec`, errors, t.spec.ephemeralContainers);
   validateAnnotationsMatchFields(t.metadata?.annotations, t.spec, `${field}.spec`, errors);
 }

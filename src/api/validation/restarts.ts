@@ -40,6 +40,12 @@ function validateRestartRules({ restartPolicy, restartPolicyRules: rules = [] }:
   });
 }
 
+function validateOnlySidecars({ restartPolicy }: core.Container, list: string, field: string, errors: Errors): void {
+  if (restartPolicy === undefined) return;
+  if (list === "containers") errors.forbidden(`${field}.restartPolicy`, "may not be set for non-init containers");
+  else if (restartPolicy !== "Always") errors.notSupported(`${field}.restartPolicy`, restartPolicy, ["Always"]);
+}
+
 function validateInitResizePolicy({ resizePolicy }: core.Container, field: string, errors: Errors): void {
   resizePolicy?.forEach(({ restartPolicy }, i) => {
     if (restartPolicy === "RestartContainer")
@@ -59,7 +65,8 @@ export function validateRestarts(spec: core.PodSpec, field: string, errors: Erro
       if (list === "containers" || isSidecar)
         validateStopSignal(c.lifecycle?.stopSignal, spec.os?.name, `${at}.lifecycle.stopSignal`, errors);
       if (list === "initContainers" && !isSidecar && errors.gates.has("InitContainerResize")) validateInitResizePolicy(c, at, errors);
-      if (!isSidecar || errors.gates.enabled("RestartAllContainersOnContainerExits")) validateRestartRules(c, at, errors);
+      if (!errors.gates.has("ContainerRestartPolicy")) validateOnlySidecars(c, list, at, errors);
+      else if (!isSidecar || errors.gates.enabled("RestartAllContainersOnContainerExits")) validateRestartRules(c, at, errors);
       else if (c.restartPolicyRules?.length)
         errors.forbidden(`${at}.restartPolicyRules`, "restartPolicyRules are not allowed for init containers with restart policy Always");
     });

@@ -29,6 +29,19 @@ function validateLabelKeys(
   });
 }
 
+function validateUnmergedLabelKeys(
+  { matchLabelKeys = [], labelSelector }: core.TopologySpreadConstraint,
+  field: string,
+  errors: Errors,
+): void {
+  if (matchLabelKeys.length > 0 && !labelSelector) errors.forbidden(field, "must not be specified when labelSelector is not set");
+  const selected = [...Object.keys(labelSelector?.matchLabels ?? {}), ...(labelSelector?.matchExpressions ?? []).map(({ key }) => key)];
+  matchLabelKeys.forEach((key, i) => {
+    errors.invalidEach(`${field}[${i}]`, key, qualifiedName(key));
+    if (selected.includes(key)) errors.invalid(`${field}[${i}]`, key, "exists in both matchLabelKeys and labelSelector");
+  });
+}
+
 function validatePodAffinityTerm(term: core.PodAffinityTerm | undefined, field: string, errors: Errors): void {
   validateLabelSelector(term?.labelSelector, `${field}.labelSelector`, errors);
   validateLabelSelector(term?.namespaceSelector, `${field}.namespaceSelector`, errors);
@@ -83,7 +96,8 @@ export function validateTopologySpreadConstraints(
           `can only use minDomains if whenUnsatisfiable=DoNotSchedule, not ${c.whenUnsatisfiable}`,
         );
     }
-    validateLabelKeys(c, c.labelSelector, at, errors);
+    if (errors.gates.enabled("MatchLabelKeysInPodTopologySpreadSelectorMerge")) validateLabelKeys(c, c.labelSelector, at, errors);
+    else validateUnmergedLabelKeys(c, `${at}.matchLabelKeys`, errors);
     validateLabelSelector(c.labelSelector, `${at}.labelSelector`, errors);
   });
 }

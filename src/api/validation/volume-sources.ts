@@ -114,7 +114,7 @@ const rules: { readonly [K in keyof Sources]?: Rule<Sources[K]> } = {
   },
   cinder: secretRef,
   csi(s, field, errors, isPersistent) {
-    if (s.driver) validateCsiDriverName(s.driver, `${field}.driver`, errors);
+    if (s.driver || !errors.gates.has("EmptyDriverNameOnlyRequired")) validateCsiDriverName(s.driver ?? "", `${field}.driver`, errors);
     if (isPersistent) return validatePersistentCsi(s as core.CSIPersistentVolumeSource, field, errors);
     const name = s.nodePublishSecretRef?.name;
     if (name) errors.invalidEach(`${field}.name`, name, dns1123Subdomain(name));

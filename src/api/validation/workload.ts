@@ -5,7 +5,7 @@ import type * as metaV1 from "../gen/meta/v1.ts";
 import { labelSelectorAsSelector } from "../rules/selectors.ts";
 import { Errors, IMMUTABLE } from "./errors.ts";
 import { validateLabelSelector } from "./meta.ts";
-import { validatePodTemplate } from "./pod.ts";
+import { validatePodTemplate, validatePodTemplateMetadata } from "./pod.ts";
 
 interface Workload {
   spec: {
@@ -42,12 +42,18 @@ export function validateSelectorAndTemplate(kind: WorkloadKind, w: Workload, old
   if (problem && kind !== "DaemonSet") errors.invalid("spec.selector", selector, kind === "StatefulSet" ? "" : "invalid label selector");
   if (!empty && !problem) validateTemplateMatchesSelector(selector, template, errors);
   // If the selector is invalid, the template is not validated.
-  if (!problem || kind === "DaemonSet") validatePodTemplate(template, "spec.template", errors);
-  else errors.skip("spec.template");
+  if (problem && kind !== "DaemonSet") errors.skip("spec.template");
+  else if (kind === "StatefulSet" && !errors.gates.has("StatefulSetTemplatesValidated")) validateOnlyMetadata(template, errors);
+  else validatePodTemplate(template, "spec.template", errors);
   if (!problem || kind === "DaemonSet" || kind === "StatefulSet")
     validateLongRunningTemplate(kind === "Deployment" ? "ReplicaSet" : kind, template, errors);
   errors.nonNegative("spec.minReadySeconds", w.spec.minReadySeconds);
   if (kind !== "StatefulSet") errors.nonNegative("spec.revisionHistoryLimit", w.spec.revisionHistoryLimit);
+}
+
+function validateOnlyMetadata(template: core.PodTemplateSpec | undefined, errors: Errors): void {
+  if (template) validatePodTemplateMetadata(template, "spec.template", errors);
+  errors.skip("spec.template");
 }
 
 function validateTemplateMatchesSelector(

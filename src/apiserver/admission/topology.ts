@@ -16,7 +16,7 @@ export const topologyLabels = (node: { metadata: { labels?: Record<string, strin
 export const podTopologyLabels: AdmissionPluginFactory = (source) => ({
   async admit(request) {
     const { metadata, spec } = request.object as core.Pod;
-    if (!isPodCreate(request) || !spec.nodeName) return;
+    if (!isPodCreate(request) || !spec.nodeName || !source.gates.enabled("PodTopologyLabelsAdmission")) return;
     const labels = topologyLabels((await source.get("", "nodes", undefined, spec.nodeName)) as core.Node | undefined);
     if (Object.keys(labels).length) metadata.labels = { ...metadata.labels, ...labels };
   },

@@ -9,6 +9,8 @@ import { mutatingAdmissionPolicy as admissionregistrationMutatingAdmissionPolicy
 import { mutatingAdmissionPolicyBinding as admissionregistrationMutatingAdmissionPolicyBinding } from "../kinds/admissionregistration/mutating-admission-policy-binding.ts";
 import { mutatingAdmissionPolicyV1beta1 as admissionregistrationMutatingAdmissionPolicyV1beta1 } from "../kinds/admissionregistration/mutating-admission-policy-v1beta1.ts";
 import { mutatingAdmissionPolicyBindingV1beta1 as admissionregistrationMutatingAdmissionPolicyBindingV1beta1 } from "../kinds/admissionregistration/mutating-admission-policy-binding-v1beta1.ts";
+import { validatingAdmissionPolicyV1beta1 as admissionregistrationValidatingAdmissionPolicyV1beta1 } from "../kinds/admissionregistration/validating-admission-policy-v1beta1.ts";
+import { validatingAdmissionPolicyBindingV1beta1 as admissionregistrationValidatingAdmissionPolicyBindingV1beta1 } from "../kinds/admissionregistration/validating-admission-policy-binding-v1beta1.ts";
 import { customResourceDefinition as apiextensionsCustomResourceDefinition } from "../kinds/apiextensions/custom-resource-definition.ts";
 import { apiService as apiregistrationApiService } from "../kinds/apiregistration/api-service.ts";
 import { daemonSet as appsDaemonSet } from "../kinds/apps/daemon-set.ts";
@@ -34,6 +36,14 @@ import { resourceClaim as resourceResourceClaim } from "../kinds/resource/resour
 import { deviceClass as resourceDeviceClass } from "../kinds/resource/device-class.ts";
 import { resourceClaimTemplate as resourceResourceClaimTemplate } from "../kinds/resource/resource-claim-template.ts";
 import { deviceTaintRule as resourceDeviceTaintRule } from "../kinds/resource/device-taint-rule.ts";
+import { resourceSliceV1beta1 as resourceResourceSliceV1beta1 } from "../kinds/resource/resource-slice-v1beta1.ts";
+import { resourceClaimV1beta1 as resourceResourceClaimV1beta1 } from "../kinds/resource/resource-claim-v1beta1.ts";
+import { resourceClaimTemplateV1beta1 as resourceResourceClaimTemplateV1beta1 } from "../kinds/resource/resource-claim-template-v1beta1.ts";
+import { deviceClassV1beta1 as resourceDeviceClassV1beta1 } from "../kinds/resource/device-class-v1beta1.ts";
+import { resourceClaimV1beta2 as resourceResourceClaimV1beta2 } from "../kinds/resource/resource-claim-v1beta2.ts";
+import { resourceClaimTemplateV1beta2 as resourceResourceClaimTemplateV1beta2 } from "../kinds/resource/resource-claim-template-v1beta2.ts";
+import { deviceClassV1beta2 as resourceDeviceClassV1beta2 } from "../kinds/resource/device-class-v1beta2.ts";
+import { deviceTaintRuleV1beta2 as resourceDeviceTaintRuleV1beta2 } from "../kinds/resource/device-taint-rule-v1beta2.ts";
 import { csiNode as storageCsiNode } from "../kinds/storage/csi-node.ts";
 
 export const strategies: { readonly [K in keyof Kinds]?: Strategy<Kinds[K]> } = {
@@ -45,6 +55,8 @@ export const strategies: { readonly [K in keyof Kinds]?: Strategy<Kinds[K]> } = 
   "admissionregistration.k8s.io/v1/MutatingAdmissionPolicyBinding": admissionregistrationMutatingAdmissionPolicyBinding,
   "admissionregistration.k8s.io/v1beta1/MutatingAdmissionPolicy": admissionregistrationMutatingAdmissionPolicyV1beta1,
   "admissionregistration.k8s.io/v1beta1/MutatingAdmissionPolicyBinding": admissionregistrationMutatingAdmissionPolicyBindingV1beta1,
+  "admissionregistration.k8s.io/v1beta1/ValidatingAdmissionPolicy": admissionregistrationValidatingAdmissionPolicyV1beta1,
+  "admissionregistration.k8s.io/v1beta1/ValidatingAdmissionPolicyBinding": admissionregistrationValidatingAdmissionPolicyBindingV1beta1,
   "apiextensions.k8s.io/v1/CustomResourceDefinition": apiextensionsCustomResourceDefinition,
   "apiregistration.k8s.io/v1/APIService": apiregistrationApiService,
   "apps/v1/DaemonSet": appsDaemonSet,
@@ -70,5 +82,13 @@ export const strategies: { readonly [K in keyof Kinds]?: Strategy<Kinds[K]> } = 
   "resource.k8s.io/v1/DeviceClass": resourceDeviceClass,
   "resource.k8s.io/v1/ResourceClaimTemplate": resourceResourceClaimTemplate,
   "resource.k8s.io/v1/DeviceTaintRule": resourceDeviceTaintRule,
+  "resource.k8s.io/v1beta1/ResourceSlice": resourceResourceSliceV1beta1,
+  "resource.k8s.io/v1beta1/ResourceClaim": resourceResourceClaimV1beta1,
+  "resource.k8s.io/v1beta1/ResourceClaimTemplate": resourceResourceClaimTemplateV1beta1,
+  "resource.k8s.io/v1beta1/DeviceClass": resourceDeviceClassV1beta1,
+  "resource.k8s.io/v1beta2/ResourceClaim": resourceResourceClaimV1beta2,
+  "resource.k8s.io/v1beta2/ResourceClaimTemplate": resourceResourceClaimTemplateV1beta2,
+  "resource.k8s.io/v1beta2/DeviceClass": resourceDeviceClassV1beta2,
+  "resource.k8s.io/v1beta2/DeviceTaintRule": resourceDeviceTaintRuleV1beta2,
   "storage.k8s.io/v1/CSINode": storageCsiNode,
 };

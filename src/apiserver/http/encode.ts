@@ -1,5 +1,6 @@
 // Encodes objects, lists, tables and watch events in the negotiated format, reusing each entry's cached encoding.
 
+import { withEarlierNulls, writesNulls } from "../../api/codec/earlier-nulls.ts";
 import { goEscaped, goJson } from "../../api/codec/go-json.ts";
 import { responseJson, withGoKeyOrder } from "../../api/codec/key-order.ts";
 import type { Format, NegotiatedMedia } from "../../api/codec/media.ts";
@@ -42,8 +43,12 @@ const listOf = (info: Kind, metadata: object, items: readonly object[]): object 
     ? { apiVersion: apiVersion(info), items, kind: info.listKind, metadata: { continue: "", remainingItemCount: undefined, ...metadata } }
     : { kind: info.listKind, apiVersion: apiVersion(info), metadata, items };
 
-function asListItem(info: Kind, entry: Entry): object {
-  const object = withGoKeyOrder(info.schema, entry.object);
+/** An object as the cluster's version writes it in JSON. */
+const asWritten = ({ schema }: Kind, object: KubeObject, version: KubernetesVersion): KubeObject =>
+  withGoKeyOrder(schema, writesNulls(version) ? withEarlierNulls(version, schema, object) : object);
+
+function asListItem(info: Kind, entry: Entry, { version }: ResponseFormat): object {
+  const object = asWritten(info, entry.object, version);
   if (itemsHaveKind(info)) return object;
   const { kind: _, apiVersion: __, ...rest } = object;
   return rest;
@@ -167,11 +172,11 @@ const isPartial = (n: NegotiatedMedia) => n.as?.kind === "PartialObjectMetadata"
 /** Kinds that embed a raw object, such as ControllerRevision. Controllers compare its bytes. */
 const kindsWithRawObjects = new Set(kinds.filter(({ schema }) => schema.jsonFields.some((f) => f.message?.json === "RAW_OBJECT")));
 
-function itemOf(info: Kind, entry: Entry, { negotiated: n, encoder }: ResponseFormat): Uint8Array {
+function itemOf(info: Kind, entry: Entry, { negotiated: n, encoder, version }: ResponseFormat): Uint8Array {
   if (n.format !== "json") return entry.encoded(n.format, (o) => encoder.item(info, o));
-  return kindsWithRawObjects.has(info)
-    ? entry.encoded("go-json", (o) => utf8(goJson(withGoKeyOrder(info.schema, o))))
-    : entry.json(info.schema);
+  if (kindsWithRawObjects.has(info)) return entry.encoded("go-json", (o) => utf8(goJson(asWritten(info, o, version))));
+  if (writesNulls(version)) return entry.encoded("json", (o) => encoder.item(info, withEarlierNulls(version, info.schema, o)));
+  return entry.json(info.schema);
 }
 
 /** Encodes a single object in the negotiated form. */
@@ -185,7 +190,7 @@ export function encodeEntry(info: Kind, entry: Entry, form: ResponseFormat): Uin
     throw notAcceptableWithMessage("you requested PartialObjectMetadataList, but the requested object is not a list");
   if (isPartial(n)) return encoder.object(toPartialMetadata(form, entry.object));
   if (entry.object.kind !== info.kind) return encoder.object(entry.object);
-  if (n.pretty) return encoder.object(withGoKeyOrder(info.schema, entry.object));
+  if (n.pretty) return encoder.object(asWritten(info, entry.object, form.version));
   return encoder.wrapItem(info, itemOf(info, entry, form));
 }
 
@@ -243,7 +248,7 @@ export function encodeList(info: Kind, list: ListResult, form: ResponseFormat): 
       listOf(
         info,
         metadata,
-        list.entries.map((e) => asListItem(info, e)),
+        list.entries.map((e) => asListItem(info, e, form)),
       ),
     ),
   ];

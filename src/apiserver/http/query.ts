@@ -1,7 +1,9 @@
 // Parses and validates each verb's options (k8s.io/apimachinery/pkg/apis/meta/v1/validation and
 // .../internalversion/validation). Malformed options get 400, and invalid ones 422.
+
 import { DecodeError, decodeJson } from "../../api/codec/json.ts";
 import { decodeParameters } from "../../api/codec/query.ts";
+import type { FeatureGates } from "../../api/features/gates.ts";
 import { parseFieldSelector, parseLabelSelector } from "../../api/rules/selectors.ts";
 import { messageSchema } from "../../api/schema.ts";
 import { badRequest, invalid } from "../../api/status.ts";
@@ -58,12 +60,14 @@ export function listOptions(q: URLSearchParams): ListOptions {
   };
 }
 
-export function watchOptions(q: URLSearchParams): WatchOptions {
+export function watchOptions(q: URLSearchParams, gates: FeatureGates): WatchOptions {
   const errors = new Errors();
   const { resourceVersionMatch: match, continue: token, limit: _, ...options } = decodeParameters(q, listing);
   const hasInitial = options.sendInitialEvents !== undefined;
   if (hasInitial && match !== NOT_OLDER)
     errors.forbidden(MATCH_FIELD, `sendInitialEvents requires setting resourceVersionMatch to ${NOT_OLDER}`);
+  if (hasInitial && !gates.enabled("WatchList"))
+    errors.forbidden("sendInitialEvents", "sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled");
   if (match) {
     if (!hasInitial) errors.forbidden(MATCH_FIELD, "resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided");
     if (match !== NOT_OLDER) errors.notSupported(MATCH_FIELD, match, [NOT_OLDER]);

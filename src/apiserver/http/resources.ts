@@ -200,7 +200,7 @@ async function parse(api: Api, request: ResourceRequest, kind: Kind | undefined,
   if (!api.serves(target)) throw kind?.definition ? notFound(target, target.name!) : unknownPath();
   if (!verb || (target.name === undefined && (verb === "update" || verb === "patch"))) throw methodNotAllowed();
   const isList = verb === "list" || verb === "deletecollection";
-  const selection: ListOptions = verb === "watch" ? watchOptions(query) : isList ? listOptions(query) : {};
+  const selection: ListOptions = verb === "watch" ? watchOptions(query, api.registry.gates) : isList ? listOptions(query) : {};
   const patch = verb === "patch" ? patchOf(request, patchTypesOf(kind!), api.registry.gates) : undefined;
   const { negotiated, include } = negotiateFormat(request, kind, verb === "watch");
   const encoder = await encoderOf(negotiated.format, negotiated.pretty);

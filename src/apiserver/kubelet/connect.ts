@@ -148,8 +148,9 @@ export class ConnectHandler {
     await this.#authorize(request);
     if (kind === "proxy") return this.#proxyUpgrade(request);
     if (!isStream(kind)) throw badRequest("this subresource can't be upgraded");
-    // A WebSocket uses GET, but since 1.35 upstream also requires the create verb.
-    await this.#api.authorize(context, "create", target);
+    // A WebSocket uses GET, so without this gate the get verb is enough.
+    if (this.#api.registry.gates.enabled("AuthorizePodWebsocketUpgradeCreatePermission"))
+      await this.#api.authorize(context, "create", target);
     const pod = await this.#pod(target);
     const location = podLocation(kind, pod, await this.#nodeOf(target), query);
     if (!location) throw badRequest(`pod ${target.name} does not have a host assigned`);

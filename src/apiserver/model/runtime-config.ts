@@ -37,12 +37,14 @@ function keysOf({ group, version, plural }: Kind): string[] {
 }
 
 /** Whether the cluster's version has a kind, and its feature gate is on. */
-export const isAvailable = (kind: Kind, gates: FeatureGates): boolean =>
-  existsIn(gates.version, kind) && (!kind.gate || gates.allEnabled(kind.gate));
+export function isAvailable(kind: Kind, gates: FeatureGates): boolean {
+  if (!existsIn(gates.version, { since: kind.since })) return kind.earlyGate !== undefined && gates.allEnabled(kind.earlyGate);
+  return existsIn(gates.version, kind) && (!kind.gate || gates.allEnabled(kind.gate));
+}
 
-/** A beta API is off by default. Enabling its feature gate explicitly also enables the API. */
+/** A beta API is off by default. Unless the kind has `beta`, enabling its feature gate explicitly also enables the API. */
 export function isServed(kind: Kind, gates: FeatureGates, config: RuntimeConfig): boolean {
-  const byDefault = !kind.gate || !kind.version.includes("beta") || gates.explicitlyEnabled(kind.gate);
+  const byDefault = !kind.beta && (!kind.gate || !kind.version.includes("beta") || gates.explicitlyEnabled(kind.gate));
   const settings = keysOf(kind).map((key) => config[key]);
   return isAvailable(kind, gates) && (settings.find((isOn) => isOn !== undefined) ?? byDefault);
 }

@@ -4,6 +4,7 @@ import type { FeatureGates } from "../../api/features/gates.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { type FieldError, invalid } from "../../api/status.ts";
 import { toDeclarativeErrors } from "../../api/validation/declarative.ts";
+import { withEarlierWording } from "../../api/validation/earlier-wording.ts";
 import { withEmptyFields } from "../../api/validation/empty-fields.ts";
 import { Errors, TooManyErrors } from "../../api/validation/errors.ts";
 import { validate } from "../../api/validation/mod.ts";
@@ -41,7 +42,7 @@ export function validateWrite(scope: ValidationScope, input: ValidationInput): P
       throw invalid(
         { group: info.group, kind: info.kind },
         object.metadata.name ?? "",
-        info.definition ? errors : toDeclarativeErrors(info.kind, errors, gates),
+        withEarlierWording(info.kind, info.definition ? errors : toDeclarativeErrors(info.kind, errors, gates), gates),
       );
     if (subresource === "status" && context.warn)
       for (const text of info.statusWarnings?.(object) ?? []) context.warn(rewordForVersion(text, gates));

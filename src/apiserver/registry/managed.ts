@@ -84,6 +84,7 @@ export function serverSideApply(
     time: timestamp(Date.now()),
     subresource,
     force: context.force,
+    requiresAllKeys: !gates.has("OptionalListKeys"),
   });
   reportStrictErrors(info, duplicateMessages(body), context);
   return decodeBody(scope, { value: result.object, isApplyResult: true });

@@ -44,7 +44,8 @@ export class ResourceTable implements Resources {
     this.disabled = new Set([...resourceKinds, ...kinds].filter((info) => !isServed(info, gates, config)));
     for (const warning of runtimeConfigWarnings(config, resourceKinds, gates)) logger("kube-apiserver").warn(warning);
     for (const info of kinds) {
-      if (info.virtual || !isAvailable(info, gates)) continue;
+      // A removed version is kept for its conversion, because managedFields can still name it.
+      if (info.virtual || !isAvailable(info.storedAs ?? info, gates)) continue;
       const strategy = strategies[nameOfKind(info)] ?? {};
       const versions = hasIdenticalVersion(info) ? { versions: identicalVersions(info, storageVersionOf(info, gates.version)) } : {};
       this.#byPath.set(pathOf(info), this.#open(info, { ...versions, ...strategy }));

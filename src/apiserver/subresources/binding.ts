@@ -6,6 +6,7 @@ import { dns1123Subdomain } from "../../api/names.ts";
 import { withPodCondition } from "../../api/rules/conditions.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { badRequest, conflict, invalid } from "../../api/status.ts";
+import { withEarlierWording } from "../../api/validation/earlier-wording.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import { validateAnnotations, validateLabels } from "../../api/validation/meta.ts";
 import { validatePodAnnotations, validatePodAnnotationsUpdate } from "../../api/validation/pod-annotations.ts";
@@ -42,12 +43,15 @@ export const binding: Subresource<core.Binding> = {
       throw invalid({ kind: "Binding" }, target.name, [{ reason: "FieldValueRequired", field: "target.name", message: "Required value" }]);
     const errors = new Errors();
     if (registry.gates.has("BindingNodeNameValidated")) errors.invalidEach("target.name", node, dns1123Subdomain(node));
-    const { uid, resourceVersion, name, labels = {}, annotations = {} } = object.metadata;
+    const { uid, resourceVersion, name, annotations = {} } = object.metadata;
+    const copiesLabels = registry.gates.enabled("PodTopologyLabelsAdmission");
+    const labels = (copiesLabels && object.metadata.labels) || {};
     validateLabels(labels, "metadata.labels", errors);
     validateAnnotations(annotations, "metadata.annotations", errors);
-    if (errors.list.length) throw invalid({ kind: "Binding" }, target.name, errors.list);
+    if (errors.list.length) throw invalid({ kind: "Binding" }, target.name, withEarlierWording("Binding", errors.list, registry.gates));
     if (name && name !== target.name) throw badRequest("name in URL does not match name in Binding object");
-    const topology = topologyLabels(registry.resources.mustFind("", "v1", "nodes").watchCache.get(node)?.object);
+    const nodes = registry.resources.mustFind("", "v1", "nodes").watchCache;
+    const topology = copiesLabels ? topologyLabels(nodes.get(node)?.object) : {};
     const bindingConflict = (why: string) => conflict({ resource: "pods/binding" }, target.name, why);
     const { entry } = await update(
       registry,

@@ -1,6 +1,7 @@
 // The scale subresource (autoscaling/v1 Scale).
 
 import { deepFreeze } from "../../api/equal.ts";
+import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as autoscaling from "../../api/gen/autoscaling/v1.ts";
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import { kindOf } from "../../api/kinds/mod.ts";
@@ -8,6 +9,7 @@ import type { KubeObject } from "../../api/object.ts";
 import { labelSelectorAsSelector } from "../../api/rules/selectors.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { conflict, invalid } from "../../api/status.ts";
+import { withEarlierWording } from "../../api/validation/earlier-wording.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import { validateObjectMeta } from "../../api/validation/meta.ts";
 import { runAdmission } from "../registry/admit.ts";
@@ -38,11 +40,12 @@ export interface ReplicasAccessor {
 }
 
 /** A Scale's labels and annotations are not stored, but must be valid. */
-function validateScale({ metadata, spec }: autoscaling.Scale): void {
+function validateScale({ metadata, spec }: autoscaling.Scale, gates: FeatureGates): void {
   const errors = new Errors();
   validateObjectMeta({ namespaced: true, nameErrors: () => [] }, metadata, errors);
   errors.nonNegative("spec.replicas", spec?.replicas);
-  if (errors.list.length > 0) throw invalid({ group: "autoscaling", kind: "Scale" }, metadata.name ?? "", errors.list);
+  if (errors.list.length > 0)
+    throw invalid({ group: "autoscaling", kind: "Scale" }, metadata.name ?? "", withEarlierWording("Scale", errors.list, gates));
 }
 
 export function scaleSubresource(replicas: ReplicasAccessor): Required<Pick<Subresource<autoscaling.Scale>, "kind" | "read" | "write">> {
@@ -75,7 +78,7 @@ export function scaleSubresource(replicas: ReplicasAccessor): Required<Pick<Subr
         const attributes = { operation: "update", resource, subresource: "scale", bodyKind: info, old, context } as const;
         const desired = await runAdmission(registry, { ...attributes, object: sent });
         if (!registry.gates.has("ScaleMetadataIgnored") && !resource.info.definition)
-          validateScale({ ...desired, metadata: { ...desired.metadata, name: target.name, namespace: target.namespace } });
+          validateScale({ ...desired, metadata: { ...desired.metadata, name: target.name, namespace: target.namespace } }, registry.gates);
         const { resourceVersion } = desired.metadata;
         if (resourceVersion && resourceVersion !== object.metadata.resourceVersion)
           throw conflict(groupResourceOf(resource), target.name, OPTIMISTIC_LOCK_MESSAGE);

@@ -11,6 +11,7 @@ import { apiVersion, type KubeObject } from "../../api/object.ts";
 import { type FieldRequirement, fieldRequirements, parseFieldSelector, parseLabelSelector } from "../../api/rules/selectors.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { badRequest, invalid } from "../../api/status.ts";
+import { withEarlierWording } from "../../api/validation/earlier-wording.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import type { Authenticator } from "../auth/authenticator.ts";
 import type { UnionAuthorizer } from "../auth/modes.ts";
@@ -101,7 +102,7 @@ function validateEmptyMetadata({ metadata }: KubeObject, errors: Errors, ...exce
 const ignored = new Set(["managedFields", "creationTimestamp", "uid", "resourceVersion", "generation", "selfLink"]);
 
 function throwIfInvalid(kind: string, errors: Errors): void {
-  if (errors.list.length) throw invalid({ group: AUTHZ, kind }, "", errors.list);
+  if (errors.list.length) throw invalid({ group: AUTHZ, kind }, "", withEarlierWording(kind, errors.list, errors.gates));
 }
 
 function attributes(spec: authz.SubjectAccessReviewSpec, user: UserInfo): Attributes {

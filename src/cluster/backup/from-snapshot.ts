@@ -6,7 +6,7 @@ import type * as core from "../../api/gen/core/v1.ts";
 import type * as networking from "../../api/gen/networking/v1.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { formatNetwork, networkOf, parseAddress } from "../../api/rules/ip.ts";
-import { minorOf, nearestVersion } from "../../api/version.ts";
+import { kubernetesVersions, minorOf, nearestVersion, UNRECORDED_VERSION } from "../../api/version.ts";
 import { Codec } from "../../apiserver/storage/codec.ts";
 import { protobufSerializer } from "../../apiserver/stored-form.ts";
 import { openSnapshot } from "../../store/backup/file.ts";
@@ -48,7 +48,8 @@ function inferCluster(state: StateMachine): ClusterFile {
     id: "snapshot",
     runDir: "",
     createdAt: new Date().toISOString(),
-    kubernetesVersion: nearestVersion(`1.${newestKubeletMinor}`),
+    kubernetesVersion:
+      newestKubeletMinor < minorOf(kubernetesVersions[0]!) ? UNRECORDED_VERSION : nearestVersion(`1.${newestKubeletMinor}`),
     clusterDomain: "cluster.local",
     podCidr,
     serviceCidr,

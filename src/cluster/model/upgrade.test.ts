@@ -6,11 +6,14 @@ const peers = (...versions: string[]) => new Map(versions.map((version, i) => [`
 
 test("a version can be written with a v or a patch number", () => {
   expect(["1.36", "v1.36", "1.36.2", "v1.36.2"].map(parseKubernetesVersion)).toEqual(["1.36", "1.36", "1.36", "1.36"]);
-  expect(() => parseKubernetesVersion("1.34")).toThrow("Kubernetes 1.34 is not supported: use 1.35, 1.36");
-  for (const wrong of ["", "36", "1", "1.36.x", "stable"]) expect(() => parseKubernetesVersion(wrong)).toThrow("must be one of 1.35, 1.36");
+  expect(() => parseKubernetesVersion("1.32")).toThrow("Kubernetes 1.32 is not supported: use 1.33, 1.34, 1.35, 1.36");
+  for (const wrong of ["", "36", "1", "1.36.x", "stable"])
+    expect(() => parseKubernetesVersion(wrong)).toThrow("must be one of 1.33, 1.34, 1.35, 1.36");
 });
 
 test("a cluster is upgraded one minor version at a time, and never downgraded", () => {
+  checkUpgrade("1.33", "1.34", peers());
+  expect(() => checkUpgrade("1.33", "1.35", peers())).toThrow("upgrade to 1.34 first");
   checkUpgrade("1.35", "1.35", peers());
   checkUpgrade("1.35", "1.36", peers());
   expect(() => checkUpgrade("1.35", "1.37", peers())).toThrow("upgrade to 1.36 first");

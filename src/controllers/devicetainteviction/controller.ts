@@ -1,8 +1,8 @@
 // Evicts the pods whose devices have NoExecute taints, and reports its progress in DeviceTaintRules.
 
-import { hasTaintRules } from "../../api/features/taint-rules.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
+import { apiVersion } from "../../api/object.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { ruleSelects } from "../../api/rules/device-taints.ts";
 import { disruptionTarget } from "../../api/rules/pods.ts";
@@ -10,7 +10,8 @@ import { timestamp } from "../../api/rules/time.ts";
 import { isNotFound } from "../../api/status.ts";
 import type { EventSink } from "../../client/events.ts";
 import type { Informer } from "../../client/informer.ts";
-import { deviceTaintRules, keyOf, pods, resourceClaims, resourceSlices } from "../../client/resources.ts";
+import { keyOf, pods, resourceClaims, resourceSlices } from "../../client/resources.ts";
+import { taintRulesIn } from "../../client/served-versions.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, executeAll, queueOptions } from "../framework/context.ts";
 import { event, patch, remove } from "../framework/write.ts";
@@ -52,7 +53,8 @@ class DeviceTaintEviction implements Controller {
       .for(resourceClaims)
       .addIndex(BY_POOL, (claim) => allocationResults(claim).map(({ driver, pool }) => `${driver}/${pool}`))
       .addIndex(BY_CONSUMER, ({ status }) => (status?.reservedFor ?? []).map(({ uid }) => uid));
-    this.#rules = hasTaintRules(ctx.gates) ? ctx.informers.for(deviceTaintRules) : undefined;
+    const rules = taintRulesIn(ctx.gates);
+    this.#rules = rules && ctx.informers.for(rules);
 
     const handlePod = (pod: core.Pod): void => {
       if (pod.spec.nodeName && this.#claims.lister.byIndex(BY_CONSUMER, pod.metadata.uid!).length > 0) this.#podQueue.add(keyOf(pod));
@@ -155,8 +157,9 @@ class DeviceTaintEviction implements Controller {
     const next = evictionInProgressCondition(effect, this.#impactOf(rule));
     if (!isCurrent || before.reason !== next.reason || (before.message ?? "") !== next.message) {
       const conditions = [{ type: CONDITION, ...next, observedGeneration: generation, lastTransitionTime: timestamp(now) }];
-      const body = { apiVersion: "resource.k8s.io/v1", kind: "DeviceTaintRule", metadata: { name, uid }, status: { conditions } };
-      await this.#ctx.transport.patch({ ...deviceTaintRules, name, subresource: "status" }, "apply", body, {
+      const rules = taintRulesIn(this.#ctx.gates)!;
+      const body = { apiVersion: apiVersion(rules), kind: rules.kind, metadata: { name, uid }, status: { conditions } };
+      await this.#ctx.transport.patch({ ...rules, name, subresource: "status" }, "apply", body, {
         fieldManager: NAME,
         force: true,
       });

@@ -122,7 +122,8 @@ class ResourceClaimController implements Controller {
       throw new Error(
         `resource claim template ${JSON.stringify(template)}: resourceclaimtemplate.resource.k8s.io ${JSON.stringify(template)} not found`,
       );
-    const created = await execute(this.#ctx.transport, this.#events, create(resourceClaims, newClaim(pod, name, claimTemplate)));
+    const claim = newClaim(pod, name, claimTemplate, !this.#ctx.gates.has("ClaimDoesNotBlockPod"));
+    const created = await execute(this.#ctx.transport, this.#events, create(resourceClaims, claim));
     const all = this.#created.get(uid) ?? new Map<string, string>();
     this.#created.set(uid, all.set(name, created!.metadata.name!));
     return created!.metadata.name;

@@ -26,7 +26,12 @@ export const isPodDone = (pod: core.Pod): boolean => isTerminal(pod) || (!!pod.m
 
 export const isForPod = (claim: resource.ResourceClaim, pod: core.Pod): boolean => controllerOf(claim)?.uid === pod.metadata.uid;
 
-export function newClaim(pod: core.Pod, name: string, { spec }: resource.ResourceClaimTemplate): resource.ResourceClaim {
+export function newClaim(
+  pod: core.Pod,
+  name: string,
+  { spec }: resource.ResourceClaimTemplate,
+  blocksPodDeletion = false,
+): resource.ResourceClaim {
   const { name: podName = "", namespace, uid = "" } = pod.metadata;
   const generateName = `${podName}-${name}-`;
   // Truncate both names in proportion, so that each stays recognizable.
@@ -39,7 +44,9 @@ export function newClaim(pod: core.Pod, name: string, { spec }: resource.Resourc
       namespace,
       annotations: { ...spec.metadata?.annotations, [POD_CLAIM_ANNOTATION]: name },
       ...(spec.metadata?.labels ? { labels: spec.metadata.labels } : {}),
-      ownerReferences: [{ apiVersion: "v1", kind: pods.kind, name: podName, uid, controller: true }],
+      ownerReferences: [
+        { apiVersion: "v1", kind: pods.kind, name: podName, uid, controller: true, ...(blocksPodDeletion && { blockOwnerDeletion: true }) },
+      ],
     },
     spec: spec.spec,
   };

@@ -1,7 +1,9 @@
 // Publishes the API server's CA as the only ClusterTrustBundle of its signer.
+
+import { apiVersion } from "../../api/object.ts";
 import { isAlreadyExists } from "../../api/status.ts";
 import { trustBundlePrefix } from "../../api/validation/signers.ts";
-import { clusterTrustBundles } from "../../client/resources.ts";
+import { trustBundlesIn } from "../../client/served-versions.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { createHash } from "../../platform/hash.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
@@ -11,6 +13,7 @@ const SIGNER = "kubernetes.io/kube-apiserver-serving";
 
 export function trustBundlePublisher(ctx: ControllerContext, pem: string): Controller {
   const sink = ctx.events("kube-apiserver-serving-clustertrustbundle-publisher");
+  const clusterTrustBundles = trustBundlesIn(ctx.gates);
   const bundles = ctx.informers.for(clusterTrustBundles, { fieldSelector: `spec.signerName=${SIGNER}` });
   const name = trustBundlePrefix(SIGNER) + createHash("sha256").update(pem).digest("hex").slice(0, 24);
   const spec = { signerName: SIGNER, trustBundle: pem };
@@ -22,7 +25,12 @@ export function trustBundlePublisher(ctx: ControllerContext, pem: string): Contr
       try {
         if (!present)
           await write(
-            create(clusterTrustBundles, { apiVersion: "certificates.k8s.io/v1", kind: "ClusterTrustBundle", metadata: { name }, spec }),
+            create(clusterTrustBundles, {
+              apiVersion: apiVersion(clusterTrustBundles),
+              kind: "ClusterTrustBundle",
+              metadata: { name },
+              spec,
+            }),
           );
         else if (present.spec.trustBundle !== pem) await write(update(clusterTrustBundles, { ...present, spec }));
       } catch (error) {

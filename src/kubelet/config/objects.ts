@@ -41,8 +41,8 @@ export class ObjectCache {
     return this.#get(secrets, pod, name);
   }
 
-  async trustBundles(pod: coreV1.Pod): Promise<Iterable<certificatesV1.ClusterTrustBundle>> {
-    return (await this.#watch(clusterTrustBundles, pod, {})).list();
+  async trustBundles(pod: coreV1.Pod, collection = clusterTrustBundles): Promise<Iterable<certificatesV1.ClusterTrustBundle>> {
+    return (await this.#watch(collection, pod, {})).list();
   }
 
   /** Returns the pod's PodCertificateRequests. A node may watch them only with a field selector on its own node name. */

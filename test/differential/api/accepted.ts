@@ -36,7 +36,9 @@ const SCALABLE = /^(Deployment|ReplicaSet|StatefulSet|ReplicationController|Widg
 const ALLOCATED = /spec\.(clusterIPs|ipFamil|ports\[\d?\]\.nodePort|healthCheckNodePort)/;
 const NOT_ALLOCATED =
   /(Unsupported|Duplicate|Invalid value: \S+ (first value|must not be an IPv4-mapped|must be (empty|a valid|'Require|'Single)|may specify|expected an|failed to allocate|provided port|(\w+ is |this cluster is )?not configured))/;
-const until135 = { versions: ["1.34", "1.35"] };
+const only133 = { versions: ["1.33"] };
+const until134 = { versions: ["1.33", "1.34"] };
+const until135 = { versions: ["1.33", "1.34", "1.35"] };
 const since137 = { versions: ["1.37", "1.38"] };
 
 export const apiDifferences: readonly Row<Pattern>[] = [
@@ -80,14 +82,14 @@ export const apiDifferences: readonly Row<Pattern>[] = [
         until135,
       ),
     ],
-    difference: "IP addresses and CIDRs with leading zeros are rejected in 1.35 too.",
+    difference: "IP addresses and CIDRs with leading zeros are rejected before 1.36 too.",
     reason: "Programs disagree on whether they mean octal (CVE-2021-29923). Upstream rejects them from 1.36 on.",
   },
   {
     accepts: [
       object(withOptionalKeys, MANAGERS, /"i:\d+"/, OWNERSHIP),
       object(/^(FlowSchema|PriorityLevelConfiguration)$/, MANAGERS, OWNERSHIP, ABSENT, { hasStatus: true }),
-      error(withOptionalKeys, ANY_FIELD, /^(200|409|422)/, /^500 \(failed to create (manager|typed live).*omits all key fields/),
+      error(withOptionalKeys, ANY_FIELD, /^(200|409|422)/, /^500 \(failed to create (manager|typed live).*omits (all )?key field/),
       object(/^(FlowSchema|PriorityLevelConfiguration)$/, /^metadata\.managedFields/, /k:\{\\"type\\":\\"\\"\}/, OWNERSHIP),
     ],
     difference:
@@ -285,7 +287,7 @@ export const apiDifferences: readonly Row<Pattern>[] = [
       object("Pod", "status.qosClass", /^"(Guaranteed|Burstable|BestEffort)"$/, /^"/, {
         verb: "create",
         hasStatus: true,
-        versions: ["1.34", "1.35", "1.36"],
+        versions: ["1.33", "1.34", "1.35", "1.36"],
       }),
     ],
     difference: "A new pod's `status.qosClass` is computed even if the request has one.",
@@ -500,7 +502,9 @@ export const apiDifferences: readonly Row<Pattern>[] = [
     reason: "Upstream fails, or finds equal values different.",
   },
   {
-    accepts: [object("Widget", MANAGERS, OWNERSHIP, ABSENT, { verb: "patch", hasListAsString: true, versions: ["1.34", "1.35", "1.36"] })],
+    accepts: [
+      object("Widget", MANAGERS, OWNERSHIP, ABSENT, { verb: "patch", hasListAsString: true, versions: ["1.33", "1.34", "1.35", "1.36"] }),
+    ],
     difference: "A custom resource keeps its `managedFields` if a write puts a list into a string field that has a `format`.",
     reason:
       "Validation lets the list pass in both. Upstream 1.36 and earlier then discard the `managedFields` of all managers, which [was fixed](https://github.com/kubernetes/kubernetes/pull/136949) later.",
@@ -516,104 +520,23 @@ export const apiDifferences: readonly Row<Pattern>[] = [
   },
   {
     accepts: [
-      wording(WITH_METADATA, ANY_FIELD, /must be no more than \d+ bytes/, /must be no more than \d+ characters/),
-      wording(WITH_METADATA, ANY_FIELD, /a valid label key must consist/, /a qualified name must consist/),
+      object(WITH_METADATA, /^metadata\.managedFields.*\.f:(creationTimestamp|metadata\.\.)$/, ABSENT, "{}", only133),
+      object(WITH_METADATA, /^metadata\.managedFields/, OWNERSHIP, /"f:creationTimestamp"/, only133),
+      object("ResourceSlice", MANAGERS, /^(?!.*"f:devices")/, /"f:devices"/, until134),
+      object("ResourceSlice", /\.fieldsV1\.f:spec$/, ABSENT, '{"f:devices":{}}', until134),
+      object("ResourceSlice", /\.f:spec\.f:devices$/, OWNERSHIP, OWNERSHIP, until134),
     ],
-    difference: "The errors for label keys and values are reworded.",
-    reason: "k8s.io/apimachinery v0.35.0 moves these checks to pkg/api/validate/content.",
-    onlyAgainst: "1.34",
+    difference: "A template's `creationTimestamp: null` in 1.33, and a ResourceSlice's `devices: null` until 1.34, have no manager.",
+    reason: "Only responses have these nulls. If they were stored, an upgrade would change every pod template.",
+  },
+  {
+    difference:
+      "The OpenAPI schemas of a Status's `details`, and of a CSR's `request` and `certificate`, have no `x-kubernetes-list-type`.",
+    reason: "They are not lists. Upstream marks them as atomic ones until 1.34.",
   },
   {
     difference: "Descriptions of table columns are worded differently.",
     reason: "kubun does not copy upstream's documentation.",
-  },
-  {
-    accepts: [
-      object("ResourceClaim", /^metadata\.managedFields/, OWNERSHIP, OWNERSHIP, { subresource: "status" }),
-      error("ResourceClaim", /^\.metadata\./, OK, /^409 conflict with/, { verb: "apply", subresource: "status" }),
-    ],
-    difference: "A write to a ResourceClaim's status manages no metadata.",
-    reason: "In 1.34, `GetResetFields` in pkg/registry/resource/resourceclaim/strategy.go names only the spec, not the discarded metadata.",
-    onlyAgainst: "1.34",
-  },
-  {
-    accepts: [error("ResourceClaim", /^spec\.devices/, /^422 \(.*field is immutable/, INVALID)],
-    difference: "A ResourceClaim's changed spec is only reported as immutable.",
-    reason: "k8s.io/api v0.35 marks the spec `+k8s:immutable`, which ends its validation.",
-    onlyAgainst: "1.34",
-  },
-  {
-    accepts: [
-      error("RuntimeClass", /^scheduling\.tolerations/, INVALID, /^422 (\(.*tolerations\.tolerations|[^(])/),
-      error(
-        /^(CSINode|VolumeAttachment|PersistentVolume|DeviceClass|Resource(Slice|Claim\w*))$/,
-        /\.(drivers\[\]\.name|attacher|driver)$/,
-        /^422 \(.*Required value/,
-        /^422 Invalid value: ""/,
-      ),
-      error(/^ResourceClaim/, /requests\[\]\.(exactly|firstAvailable)/, /^422 \(.*but multiple fields are set/, INVALID),
-      wording(/^ResourceClaim/, /matchAttribute$/, /a fully qualified name must be/, /must include a domain|^absent$/),
-      wording(
-        /^(DeviceClass|Resource(Slice|Claim\w*)|VolumeAttachment|CSINode)$/,
-        /\.(driver|attacher|name)$/,
-        ABSENT,
-        /a lowercase RFC 1123 subdomain/,
-      ),
-      error(withPodSpec, /\.csi\.driver$/, /^422 \(.*csi\.driver: Required value/, /^422 Invalid value: ""/),
-      error("ResourceSlice", "spec.devices[].attributes[]", /^422 .*exactly one value/, /^422 .*exactly one value/),
-      error(/^ResourceClaim/, /matchAttribute$/, /^422 .*must not be empty/, /^422 Required value: the (name|domain) must not be empty/),
-      error(
-        /^Resource(Claim|Slice)/,
-        /\.(requests|firstAvailable|devices)\[\](\.name|\.deviceID)?$/,
-        /^422 .*Duplicate value/,
-        /^422 .*Duplicate value/,
-      ),
-      error(/^ResourceClaim/, /matchAttribute$/, /^422 .*Invalid value: ""/, /^422 (\(.*matchAttribute: )?Required value: name required/),
-      error("ResourceClaim", /^status\.reservedFor\[\]/, /^422 .*Duplicate value/, /^422 .*Duplicate value/),
-    ],
-    difference: "Some invalid objects are rejected with other causes.",
-    reason:
-      "k8s.io/api v0.35 has declarative rules for the device fields (resource/v1/types.go). src/api/validation/testdata/upstream.txt has the causes of a RuntimeClass.",
-    onlyAgainst: "1.34",
-  },
-  {
-    accepts: [
-      wording("Pod", "[]", /resize of pods with pod-level resources is forbidden/, /pods with pod-level resources cannot be resized/, {
-        subresource: "resize",
-      }),
-    ],
-    difference: "The refusal to resize a pod with pod-level resources names a feature gate.",
-    reason: "1.35 adds that gate, `InPlacePodLevelResourcesVerticalScaling`.",
-    onlyAgainst: "1.34",
-  },
-  {
-    accepts: [warning("CSIDriver", /^spec\.serviceAccountTokenInSecrets is unset/, PRESENT, ABSENT)],
-    difference: "A CSIDriver with `tokenRequests` is advised to set `serviceAccountTokenInSecrets`.",
-    reason: "k8s.io/api v0.35 adds that field (storage/v1/types.go).",
-    onlyAgainst: "1.34",
-  },
-  {
-    accepts: [warning("CustomResourceDefinition", /^unknown field \S+status\S*\.observedGeneration/, ABSENT, PRESENT)],
-    difference: "A CRD's status has `observedGeneration`.",
-    reason: "k8s.io/apiextensions-apiserver v0.35.0 adds it, with the feature gate `CRDObservedGenerationTracking`.",
-    onlyAgainst: "1.34",
-  },
-  {
-    accepts: [
-      object("ResourceSlice", "spec.devices", ABSENT, "null"),
-      object("ResourceSlice", MANAGERS, /^(?!.*"f:devices")/, /"f:devices"/),
-      object("ResourceSlice", /\.fieldsV1\.f:spec$/, ABSENT, '{"f:devices":{}}'),
-      object("ResourceSlice", /\.f:spec\.f:devices$/, OWNERSHIP, OWNERSHIP),
-    ],
-    difference: "A ResourceSlice without devices omits the field.",
-    reason: "It is `omitempty` in k8s.io/api v0.35 (resource/v1/types.go).",
-    onlyAgainst: "1.34",
-  },
-  {
-    accepts: [object("ServiceAccount", /^(columnDefinitions|rows\[\]\.cells)$/, /^\[(?!.*Secrets)/, /"Secrets"|,\d+,/, { verb: "table" })],
-    difference: "The table of ServiceAccounts has no column of Secrets.",
-    reason: "Pull request 117160 removed it after 1.34.",
-    onlyAgainst: "1.34",
   },
 ];
 
@@ -622,3 +545,7 @@ export const isAccepted = (difference: Difference, circumstances: Circumstances)
     ({ accepts = [], onlyAgainst = circumstances.version }) =>
       onlyAgainst === circumstances.version && accepts.some((pattern) => matches(pattern, difference, circumstances)),
   );
+
+/** @param line of an inventory of scripts/upstream/inventories.ts */
+export const isAcceptedInSchema = (line: string): boolean =>
+  /(\.Status\.details|\.CertificateSigningRequest\w+\.(request|certificate)): x-kubernetes-list-type atomic$/.test(line);

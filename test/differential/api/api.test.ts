@@ -1,17 +1,20 @@
 // Plays the same random requests to kubun's API server and to upstream's, and compares the responses and watch events.
+
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { inventories } from "../../../scripts/upstream/inventories.ts";
 import { parseKubernetesVersion } from "../../../src/api/version.ts";
 import { apiContract } from "../../../src/apiserver/testing/contract.ts";
 import { exhaustive, lacks } from "../../../src/testing/needs.ts";
 import { seed, seeded } from "../../../src/testing/seed.ts";
 import { until } from "../../../src/testing/until.ts";
-import { cases, OLDER_UPSTREAM, upstreamProgram } from "../setup.ts";
+import { cases, upstreamBefore, upstreamProgram, upstreamSince } from "../setup.ts";
+import { isAcceptedInSchema } from "./accepted.ts";
 import { combinations } from "./combinations.ts";
 import { creatableKinds } from "./discovery.ts";
-import { type Edit, Random } from "./edits.ts";
+import { Random } from "./edits.ts";
 import { type Finding, Player, signatureOf } from "./player.ts";
 import { samples } from "./samples.ts";
-import { describeEdit, describeScript, randomScript } from "./script.ts";
+import { describeScript, randomScript } from "./script.ts";
 import { type Servers, startServers } from "./servers.ts";
 import { sweep } from "./sweep.ts";
 import { targetOf } from "./targets.ts";
@@ -22,10 +25,6 @@ const SCRIPTS_AT_ONCE = 20;
 
 /** A Binding is created through its pod. The rules of a user are a list in no defined order. */
 const withoutSample = ["authorization.k8s.io/v1/SelfSubjectRulesReview", "v1/Binding"];
-
-/** What 1.35 adds, turns on or treats differently. It is not sent to 1.34. */
-const CHANGED_IN_135 =
-  /hostnameOverride|restartPolicyRules|ontainers.*restartPolicy|image"?[=:]\{|terminatingReplicas|tolerance|serviceAccountTokenInSecrets|workloadRef|declaredFeatures|userAnnotations|PreferClose|distinctAttribute|allocationTimestamp|^\w* status\.(resources|allocatedResources)=|requests.*tolerations|^binding metadata\.(labels|annotations)/;
 
 const report = ({ script, difference }: Finding): string =>
   [
@@ -43,9 +42,6 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kub
   let compared = 0;
   /** How many scripts showed each difference, by its signature. */
   const found = new Map<string, number>();
-
-  const isComparable = (edit: Edit, subresource: string): boolean =>
-    servers.versions.upstream !== OLDER_UPSTREAM || !CHANGED_IN_135.test(`${subresource} ${describeEdit(edit)}`);
 
   beforeAll(async () => {
     servers = await startServers();
@@ -69,15 +65,23 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kub
     expect(theirs.filter((name) => !(name in samples))).toEqual(withoutSample);
   });
 
-  describe("kube-apiserver passes the tests of kubun's API server", () => apiContract(() => servers.upstream));
+  // Later releases have APIs and alpha fields that kubun lacks.
+  test.skipIf(lacks(upstreamBefore("1.35")))("have the same discovery, OpenAPI schemas and feature gates", async () => {
+    for (const { of } of inventories.filter(({ ignoresExtras }) => !ignoresExtras)) {
+      const [a, b] = [new Set(await of(servers.both[0])), new Set(await of(servers.both[1]))];
+      expect([...a.symmetricDifference(b)].filter((line) => !isAcceptedInSchema(line))).toEqual([]);
+    }
+  });
+
+  // The contract has rules and kinds that came with 1.34.
+  describe.skipIf(lacks(upstreamSince("1.34")))("kube-apiserver passes the tests of kubun's API server", () =>
+    apiContract(() => servers.upstream),
+  );
 
   test.skipIf(lacks(exhaustive))(
     "answer alike for a usual value, a wrong one and none in every field",
     async () => {
-      const scripts = sweep(
-        Object.keys(samples).filter((kind) => theirs.includes(kind)),
-        isComparable,
-      );
+      const scripts = sweep(Object.keys(samples).filter((kind) => theirs.includes(kind)));
       const reports: string[] = [];
       const work = async (): Promise<void> => {
         for (const script of scripts) {
@@ -108,7 +112,7 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kub
         const emulated = servers.versions.flags.length > 0 ? parseKubernetesVersion(servers.versions.kubun) : undefined;
         const reports: string[] = [];
         for (let requests = 0; requests < requestsPerSample; ) {
-          const { steps, finding } = await player.play(randomScript(kind, sample, random, emulated, isComparable));
+          const { steps, finding } = await player.play(randomScript(kind, sample, random, emulated));
           requests += steps;
           compared += steps;
           if (!finding) continue;

@@ -153,12 +153,27 @@ const shownValue = new RegExp(
   `(?<=^(Invalid|Unsupported) value): ${jsonValue}(?=: )|(?<=^(Duplicate value|Not found)): ${jsonValue}(?=: |$)`,
 );
 
+/** Where 1.33 prints a value in Go's syntax: `[]string{"a"}`, `core.Taint{…}`, `0x1` or a name without quotes. */
+const goValue =
+  /^(Invalid value|Unsupported value|Duplicate value|Not found): (?=\[\]\*?\w|map\[|\(\*|&?\w+\.\w+[{(]|0x|<nil>|\d{4}-\d\d-|[^\s:"]*(: |$))/;
+
+/** Replaces such a value with null. It ends at the first ": " outside quotes and brackets. */
+function withoutGoValue(message: string): string {
+  const start = goValue.exec(message)?.[0].length;
+  if (!start) return message;
+  let depth = 0;
+  for (const { 0: token, index } of message.slice(start).matchAll(new RegExp(`${quoted}|[[{(]|[\\]})]|: `, "g"))) {
+    if (token === ": " && depth === 0) return `${message.slice(0, start)}null${message.slice(start + index)}`;
+    depth += Number("[{(".includes(token)) - Number("]})".includes(token));
+  }
+  return `${message.slice(0, start)}null`;
+}
+
 /** The first line of a cause without its value, which upstream prints as one of its Go types. */
 const wordingOf = (message = ""): string =>
-  message
-    .split("\n")[0]!
+  withoutGoValue(message.split("\n")[0]!)
     .replace(shownValue, "")
-    .replace(/^Invalid value: \{"match.*\}$/, "Invalid value")
+    .replace(/^Invalid value: (\{"match.*\}|null)$/, "Invalid value")
     .replace(/selfType\d+/g, "selfType")
     .replace(UID, "UID");
 

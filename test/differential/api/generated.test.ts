@@ -1,10 +1,10 @@
 // Gives generated CRDs, admission policies and spellings of requests to kubun's API server and to upstream's.
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { lacks } from "../../../src/testing/needs.ts";
+import { lacks, type Need } from "../../../src/testing/needs.ts";
 import { seed, seeded } from "../../../src/testing/seed.ts";
 import { Findings } from "../findings.ts";
-import { cases, upstreamProgram } from "../setup.ts";
+import { cases, upstreamProgram, upstreamSince } from "../setup.ts";
 import { celRules, convertedResources, customResources } from "./definitions.ts";
 import { Random } from "./edits.ts";
 import { mutatingPolicies, validatingPolicies } from "./policies.ts";
@@ -14,6 +14,11 @@ import { spellings } from "./spellings.ts";
 import { generatorsNeedingSockets, isWeb } from "./web-server.ts";
 
 const generators = { convertedResources, customResources, celRules, validatingPolicies, mutatingPolicies, spellings };
+
+const needsOf = (name: string): Need[] => [
+  ["sockets", !(isWeb && generatorsNeedingSockets.includes(name))],
+  ...(name === "mutatingPolicies" ? [upstreamSince("1.34")] : []),
+];
 
 /** A case of each generator together is about 100 requests. */
 const count = Math.ceil(cases(400, 10_000) / 100);
@@ -34,7 +39,7 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kub
 
   // The conversion webhook runs in this process. Beside the other cases it answers so late that upstream's requests time out.
   for (const [name, generator] of Object.entries(generators))
-    test.concurrentIf(generator !== convertedResources).skipIf(lacks(["sockets", !(isWeb && generatorsNeedingSockets.includes(name))]))(
+    test.concurrentIf(generator !== convertedResources).skipIf(lacks(...needsOf(name)))(
       name,
       async () => {
         const findings = new Findings();

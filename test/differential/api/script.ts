@@ -46,13 +46,7 @@ function sampleOf(script: Pick<Script, "kind" | "sample">, subresource: string, 
 }
 
 /** @param version leaves out the fields and values that this version lacks */
-export function randomScript(
-  kind: string,
-  sample: number,
-  random: Random,
-  version: KubernetesVersion | undefined,
-  isComparable: (edit: Edit, subresource: string) => boolean,
-): Script {
+export function randomScript(kind: string, sample: number, random: Random, version: KubernetesVersion | undefined): Script {
   const target = targetOf(kind);
   const usable = target.hasStatusController ? [] : target.subresources.filter((name) => name in subresources);
   const step = (verb: Step["verb"], subresource = ""): Step => {
@@ -64,9 +58,7 @@ export function randomScript(
     const startsAt = (field: string): boolean => edits(field) || random.chance(0.05);
     return {
       verb: isCreated ? "create" : verb,
-      edits: Array.from({ length: count }, () => randomEdit(schema, base, random, startsAt)).filter((edit) =>
-        isComparable(edit, subresource),
-      ),
+      edits: Array.from({ length: count }, () => randomEdit(schema, base, random, startsAt)),
       ...(subresource && { subresource }),
       ...(random.chance(0.5) && { manager: random.pick(verb === "apply" ? ["other", "kubectl"] : ["other", CLIENT_SIDE_APPLY]) }),
       ...(verb === "apply" && random.chance(0.4) && { force: true }),

@@ -1,14 +1,14 @@
 // kubun's API server and upstream's, side by side with the same settings.
 
 import { dirname, join } from "node:path";
-import { minorOf, parseKubernetesVersion } from "../../../src/api/version.ts";
+import { parseKubernetesVersion } from "../../../src/api/version.ts";
 import type { Endpoint } from "../../../src/apiserver/testing/contract.ts";
 import { send } from "../../../src/apiserver/testing/raw-requests.ts";
 import { startApiServer, type TestApiServer } from "../../../src/testing/api-server.ts";
 import { startEtcd } from "../../../src/testing/etcd.ts";
 import { freePorts } from "../../../src/testing/ports.ts";
 import { until } from "../../../src/testing/until.ts";
-import { OLDER_UPSTREAM, upstream, type Versions, versionsOf } from "../setup.ts";
+import { gatesBeside, gatesFlag, upstream, type Versions, versionsOf } from "../setup.ts";
 import { Client } from "./client.ts";
 import { definition } from "./custom-resource.ts";
 import { isWeb, startWebServer } from "./web-server.ts";
@@ -22,7 +22,6 @@ export interface Servers extends AsyncDisposable {
 
 const BETA_POLICIES = "admissionregistration.k8s.io/v1beta1=true";
 
-/** Feature gates that 1.34 already has, and that 1.35 turns on. */
 const onSince135 = ["ClearingNominatedNodeNameAfterBinding", "EnvFiles", "MutableCSINodeAllocatableCount"];
 
 /** These depend on objects of other scripts, which each server's cache sees at its own time, or on controllers. */
@@ -43,13 +42,14 @@ export async function startServers({ hasPolicies = false } = {}): Promise<Server
   await using resources = new AsyncDisposableStack();
   const versions = versionsOf("kube-apiserver");
   const disabledAdmission = racingAdmission.filter((name) => !(hasPolicies && name.endsWith("Policy")));
-  const needsBeta = hasPolicies && minorOf(versions.kubun) < 36;
+  const needsBeta = hasPolicies && ["1.34", "1.35"].includes(versions.kubun);
   const etcd = resources.use(await startEtcd(["--unsafe-no-fsync"]));
+  const featureGates = { ...gatesBeside(versions, onSince135), ...(needsBeta && { MutatingAdmissionPolicy: true }) };
   const options = {
     disabledAdmission,
     fairness: false,
     kubernetesVersion: parseKubernetesVersion(versions.kubun),
-    ...(needsBeta && { featureGates: { MutatingAdmissionPolicy: true } }),
+    featureGates,
   };
   const ours = resources.use(await startApiServer(options));
   const { server: ourUrl } = isWeb ? resources.use(await startWebServer(ours, options)) : ours;
@@ -77,13 +77,14 @@ export async function startServers({ hasPolicies = false } = {}): Promise<Server
     "enable-priority-and-fairness": false,
     "watch-cache": false,
     "etcd-count-metric-poll-period": "0",
-    "feature-gates": [
-      ...(versions.upstream === OLDER_UPSTREAM ? onSince135.map((gate) => `${gate}=true`) : []),
-      ...(needsBeta ? ["MutatingAdmissionPolicy=true"] : []),
-    ].join(),
     ...(needsBeta && { "runtime-config": BETA_POLICIES }),
   };
-  const command = [upstream("kube-apiserver"), ...versions.flags, ...Object.entries(flags).map(([name, value]) => `--${name}=${value}`)];
+  const command = [
+    upstream("kube-apiserver"),
+    ...versions.flags,
+    gatesFlag(featureGates),
+    ...Object.entries(flags).map(([name, value]) => `--${name}=${value}`),
+  ];
   const child = Bun.spawn(command, { stdout: "ignore", stderr: Bun.file(pki("upstream.log")), env: { GOGC: "400" } });
   resources.defer(async () => {
     child.kill("SIGKILL");

@@ -73,15 +73,12 @@ export function fieldEdits(kind: string, walk: Walk): { sample: number; all: Gen
 /** The steps are dry runs, so several can share the object whose status they write. */
 const STATUS_STEPS = 6;
 
-export function* sweep(kinds: readonly string[], isComparable: (edit: Edit, subresource: string) => boolean): Generator<Script> {
+export function* sweep(kinds: readonly string[]): Generator<Script> {
   const visited = new Set<string>();
   for (const kind of kinds) {
     const { subresources, isCreateOnly, hasStatusController } = targetOf(kind);
     const { sample, all } = fieldEdits(kind, { valuesOf: usualAndWrongValues, visited });
-    const { spec = [], status = [] } = Object.groupBy(
-      all.filter((edits) => edits.every((edit) => isComparable(edit, ""))),
-      ([first]) => (first!.path[0] === "status" ? "status" : "spec"),
-    );
+    const { spec = [], status = [] } = Object.groupBy(all, ([first]) => (first!.path[0] === "status" ? "status" : "spec"));
     for (const edits of spec) yield { kind, sample, watch: false, steps: [{ verb: "create", edits, dryRun: true }] };
     if (isCreateOnly || hasStatusController) continue;
     for (const subresource of subresources.filter((name) => name === "status" || name === "approval"))

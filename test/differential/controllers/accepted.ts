@@ -95,12 +95,6 @@ export const controllerDifferences: readonly Row<Pattern>[] = [
     difference: "A StatefulSet that is being deleted in the foreground gets no new ControllerRevision.",
     reason: "Upstream recreates the one that the garbage collector has just deleted.",
   },
-  {
-    accepts: [{ kind: "ResourceClaim", field: /^metadata\.ownerReferences\.blockOwnerDeletion$/, ours: ABSENT, upstream: /^true$/ }],
-    difference: "A ResourceClaim does not block the deletion of its pod.",
-    reason: "CHANGELOG-1.35.md, pull request 134956.",
-    onlyAgainst: "1.34",
-  },
 ];
 
 export const schedulerDifferences: readonly Row<Pattern>[] = [
@@ -139,7 +133,7 @@ export function patternFor(difference: Difference, side: Side, version: string):
   const [kind, ...field] = difference.path.split(".");
   const text = (value: unknown): string => JSON.stringify(value) ?? "absent";
   return [...controllerDifferences, ...schedulerDifferences]
-    .flatMap(({ accepts = [], onlyAgainst }) => ((onlyAgainst ? [onlyAgainst] : comparedVersions).includes(version) ? accepts : []))
+    .flatMap(({ accepts = [] }) => (comparedVersions.includes(version) ? accepts : []))
     .find(
       (pattern) =>
         pattern.kind === kind &&

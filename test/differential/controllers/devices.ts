@@ -60,6 +60,9 @@ function claimSpec(dice: Dice, flavor: Flavor, minor: number): object {
   return { devices: { requests, config, constraints } };
 }
 
+/** Whether a version has dynamic resource allocation by default. */
+export const hasDevices = (version: string): boolean => version !== "1.33";
+
 /** @param minor of the Kubernetes version */
 export function devices(dice: Dice, minor: number): Scenario {
   const flavor = minor >= 36 ? dice.pick<Flavor>("plain", "plain", "partitioned", "shared") : "plain";

@@ -1,12 +1,15 @@
 // Two clusters with kubun's API server. One has kubun's controllers and scheduler, the other upstream's.
+
 import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { KubeObject } from "../../../src/api/object.ts";
+import { minorOf } from "../../../src/api/version.ts";
 import { InformerFactory } from "../../../src/client/informer.ts";
 import { builtin, type Collection } from "../../../src/client/resources.ts";
 import { Cluster } from "../../../src/library/cluster.ts";
 import { until } from "../../../src/testing/until.ts";
-import { OLDER_UPSTREAM, upstream, type Versions } from "../setup.ts";
+import { gatesBeside, gatesFlag, upstream, type Versions } from "../setup.ts";
+import { hasDevices } from "./devices.ts";
 import type { Kind } from "./scenario.ts";
 import { Side } from "./side.ts";
 
@@ -60,11 +63,14 @@ const weights = {
   VolumeBinding: 200,
 };
 function schedulerConfigOf(versions: Versions): object {
-  const multiPoint = { enabled: Object.entries(weights).map(([name, weight]) => ({ name, weight })) };
+  const plugins = Object.entries(weights).filter(([name]) => name !== "DynamicResources" || hasDevices(versions.kubun));
+  const multiPoint = { enabled: plugins.map(([name, weight]) => ({ name, weight })) };
   // This plugin has a score since 1.35.
-  const score = { disabled: versions.upstream === OLDER_UPSTREAM ? [{ name: "DynamicResources" }] : [] };
+  const score = { disabled: minorOf(versions.upstream) < 35 ? [{ name: "DynamicResources" }] : [] };
   return { podMaxBackoffSeconds: 1, profiles: [{ plugins: { multiPoint, score } }] };
 }
+
+const onSince135 = ["DeploymentReplicaSetTerminatingReplicas", "NominatedNodeNameForExpectation"];
 
 /** Without the node lifecycle controller, nothing would remove the taint of a new node. */
 const apiServerArgs = ["disable-admission-plugins=TaintNodesByCondition,ServiceAccount"];
@@ -100,12 +106,14 @@ export class Pair implements AsyncDisposable {
     return this.#resources.disposeAsync();
   }
 
-  async #addCluster({ kubun: kubernetesVersion }: Versions, ownControllers: readonly string[], schedulerConfig: object): Promise<Cluster> {
+  async #addCluster(versions: Versions, ownControllers: readonly string[], schedulerConfig: object): Promise<Cluster> {
     const controllerManagerArgs = [`controllers=${["serviceaccount-controller", ...ownControllers].join()}`];
-    const cluster = this.#resources.use(await Cluster.start({ kubernetesVersion, apiServerArgs, controllerManagerArgs, schedulerConfig }));
+    const features = { kubernetesVersion: versions.kubun, featureGates: gatesBeside(versions, onSince135) };
+    const cluster = this.#resources.use(await Cluster.start({ ...features, apiServerArgs, controllerManagerArgs, schedulerConfig }));
     const sides = new Map<string, Side>();
     const informers = this.#resources.use(new InformerFactory(cluster.client.transport));
-    for (const of of compared.map((kind) => builtin(kind) as Collection<KubeObject>)) {
+    const served = compared.filter((kind) => hasDevices(versions.kubun) || !kind.startsWith("resource."));
+    for (const of of served.map((kind) => builtin(kind) as Collection<KubeObject>)) {
       const observe = (object: KubeObject, isDeleted = false): void =>
         sides.get(object.metadata.namespace ?? object.metadata.name!.split("-")[0]!)?.observe({ ...object, kind: of.kind }, isDeleted);
       informers
@@ -125,10 +133,6 @@ export class Pair implements AsyncDisposable {
       file("scheduler.json"),
       JSON.stringify({ ...header, ...schedulerConfigOf(versions), clientConnection: { kubeconfig, qps: -1 } }),
     );
-    const gates =
-      versions.upstream === OLDER_UPSTREAM
-        ? ["--feature-gates=DeploymentReplicaSetTerminatingReplicas=true,NominatedNodeNameForExpectation=true"]
-        : [];
     const flags = {
       "kube-scheduler": [`--config=${file("scheduler.json")}`],
       "kube-controller-manager": [
@@ -140,7 +144,14 @@ export class Pair implements AsyncDisposable {
       ],
     };
     const children = Object.entries(flags).map(([program, own]) => {
-      const command = [upstream(program), ...own, ...versions.flags, ...gates, "--leader-elect=false", "--secure-port=0"];
+      const command = [
+        upstream(program),
+        ...own,
+        ...versions.flags,
+        gatesFlag(gatesBeside(versions, onSince135)),
+        "--leader-elect=false",
+        "--secure-port=0",
+      ];
       const child = Bun.spawn(command, { stdout: "ignore", stderr: Bun.file(file(`${program}.log`)) });
       this.#resources.defer(async () => {
         child.kill("SIGKILL");

@@ -3,7 +3,7 @@ import { seeded } from "../../../src/testing/seed.ts";
 import { type Difference, Findings } from "../findings.ts";
 import type { Versions } from "../setup.ts";
 import { patternFor } from "./accepted.ts";
-import { devices } from "./devices.ts";
+import { devices, hasDevices } from "./devices.ts";
 import { Pair } from "./pair.ts";
 import { placementScenarios } from "./placement.ts";
 import { Dice, type Scenario } from "./scenario.ts";
@@ -39,7 +39,7 @@ interface Played {
 }
 
 export function generate(seed: number, version: string): Scenario {
-  const families = [...workloadScenarios, ...placementScenarios, devices];
+  const families = [...workloadScenarios, ...placementScenarios, ...(hasDevices(version) ? [devices] : [])];
   return families[seed % families.length]!(new Dice(seeded(seed)), minorOf(version));
 }
 

@@ -36,12 +36,12 @@ const POD_RESOURCES = "status.resources.*.*";
 
 export const kubeletDifferences: readonly Row<Pattern>[] = [
   {
-    accepts: differ(["*[*].annotations.kubun.dev/*"], PRESENT, ABSENT, "1.34"),
+    accepts: differ(["*[*].annotations.kubun.dev/*"], PRESENT, ABSENT, "1.33"),
     difference: "Sandboxes and containers have further annotations under `kubun.dev/`.",
     reason: "They hold what upstream keeps in checkpoint files, such as a container's resources and devices.",
   },
   {
-    accepts: differ(["sandbox[*].sidecarPortMappings"], PRESENT, ABSENT, "1.34"),
+    accepts: differ(["sandbox[*].sidecarPortMappings"], PRESENT, ABSENT, "1.33"),
     difference: "The `hostPort` of a sidecar container is opened.",
     reason: "Upstream's scheduler reserves the port, but its kubelet does not pass it to the runtime.",
   },
@@ -65,8 +65,8 @@ export const kubeletDifferences: readonly Row<Pattern>[] = [
   },
   {
     accepts: [
-      ...differ(["status.*[*].prunedLastState.terminated.*"], PRESENT, ABSENT, "1.34"),
-      ...differ(["status.*[*].prunedLastState"], ABSENT, "{}", "1.34"),
+      ...differ(["status.*[*].prunedLastState.terminated.*"], PRESENT, ABSENT, "1.33"),
+      ...differ(["status.*[*].prunedLastState"], ABSENT, "{}", "1.33"),
     ],
     difference: "A container that was restarted and has ended again keeps the run before in `lastState`.",
     reason: "Upstream keeps only one ended run of a container, and can lose the state when it removes the other.",
@@ -77,7 +77,7 @@ export const kubeletDifferences: readonly Row<Pattern>[] = [
     reason: "Upstream sets it on every mount with a `subPath` if the pod has an image volume. Runtimes ignore it there.",
   },
   {
-    accepts: differ(["container[*].linux.resources.hugepageLimits[*].pageSize"], ABSENT, PRESENT, "1.34"),
+    accepts: differ(["container[*].linux.resources.hugepageLimits[*].pageSize"], ABSENT, PRESENT, "1.33"),
     difference: "Containers get no limit of zero for huge page sizes of which the node has no pages.",
     reason: "The limit has no effect, and OCI runtimes refuse it on kernels without the hugetlb controller.",
   },
@@ -130,7 +130,7 @@ export const kubeletDifferences: readonly Row<Pattern>[] = [
     reason: "Upstream passes that field only when it attaches the volume.",
   },
   {
-    accepts: differ(["status.podIP", "status.podIPs"], PRESENT, ABSENT, "1.34", "hasEnded"),
+    accepts: differ(["status.podIP", "status.podIPs"], PRESENT, ABSENT, "1.33", "hasEnded"),
     difference: "A pod that has ended keeps its IP in the status over a restart of the kubelet.",
     reason: "Upstream means to keep it too, but holds it only in memory.",
   },
@@ -156,7 +156,6 @@ const isOutcome = (outcome: Outcome, value: unknown): boolean => outcome === val
 
 export const isAccepted = (found: Difference, circumstances: Circumstances): boolean =>
   kubeletDifferences
-    .filter(({ onlyAgainst = circumstances.version }) => onlyAgainst === circumstances.version)
     .flatMap(({ accepts = [] }) => accepts)
     .some(
       ({ field, ours, upstream, since, when }) =>

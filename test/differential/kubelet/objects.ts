@@ -1,5 +1,7 @@
 // Creates a generated pod and the objects that it needs on one side, and does for it what controllers and the scheduler would.
+
 import type * as core from "../../../src/api/gen/core/v1.ts";
+import { minorOf } from "../../../src/api/version.ts";
 import {
   configMaps,
   csiDrivers,
@@ -15,7 +17,6 @@ import {
   services,
 } from "../../../src/client/resources.ts";
 import type { ApiTransport } from "../../../src/client/transport.ts";
-import { OLDER_UPSTREAM } from "../setup.ts";
 import { type Case, OBJECT, objectData } from "./generate.ts";
 import type { Side } from "./kubelets.ts";
 import { DRIVER, resourceOf } from "./recording-drivers.ts";
@@ -67,7 +68,7 @@ export async function createPod(
 
 export async function prepareNamespace(api: ApiTransport, { name: namespace }: Side, clusterIP: string, version: string): Promise<void> {
   // 1.34.3 cannot start a container with a variable that is not UTF-8.
-  const BINARY = version === OLDER_UPSTREAM ? "text" : "\xff\xc3(";
+  const BINARY = minorOf(version) < 35 ? "text" : "\xff\xc3(";
   const metadata = { name: OBJECT };
   const encoded = Object.fromEntries(Object.entries({ ...objectData, BINARY }).map(([key, value]) => [key, btoa(value)]));
   await api.create(namespaces, { metadata: { name: namespace } });

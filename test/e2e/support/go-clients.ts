@@ -5,6 +5,9 @@ import { type KubernetesVersion, kubernetesVersions, minorOf, releaseOf } from "
 import { run } from "./cluster.ts";
 import { root } from "./tools.ts";
 
+/** Earlier clients do not use streaming lists, which the test expects. */
+export const clientVersions = kubernetesVersions.filter((version) => minorOf(version) >= 35);
+
 const TIMEOUT = 1_800_000;
 
 const moduleDirectory = (version: KubernetesVersion): string => join(root, ".cache/tools/go-clients", releaseOf(version));
@@ -27,5 +30,5 @@ export async function buildClients(version: KubernetesVersion): Promise<void> {
 }
 
 export async function prepareClients(): Promise<void> {
-  if (Bun.which("go")) for (const version of kubernetesVersions) await buildClients(version);
+  if (Bun.which("go")) for (const version of clientVersions) await buildClients(version);
 }

@@ -29,3 +29,32 @@ export interface MutatingAdmissionPolicyBindingList {
   metadata: metaV1.ListMeta;
   items: MutatingAdmissionPolicyBinding[];
 }
+
+export interface ValidatingAdmissionPolicy {
+  apiVersion?: string;
+  kind?: string;
+  metadata: metaV1.ObjectMeta;
+  spec: admissionregistrationV1.ValidatingAdmissionPolicySpec;
+  status?: admissionregistrationV1.ValidatingAdmissionPolicyStatus;
+}
+
+export interface ValidatingAdmissionPolicyList {
+  apiVersion?: string;
+  kind?: string;
+  metadata: metaV1.ListMeta;
+  items: ValidatingAdmissionPolicy[];
+}
+
+export interface ValidatingAdmissionPolicyBinding {
+  apiVersion?: string;
+  kind?: string;
+  metadata: metaV1.ObjectMeta;
+  spec: admissionregistrationV1.ValidatingAdmissionPolicyBindingSpec;
+}
+
+export interface ValidatingAdmissionPolicyBindingList {
+  apiVersion?: string;
+  kind?: string;
+  metadata: metaV1.ListMeta;
+  items: ValidatingAdmissionPolicyBinding[];
+}

@@ -65,6 +65,7 @@ function validateSpec(spec: apps.StatefulSetSpec, old: apps.StatefulSetSpec | un
 /** Not checked on update: earlier versions accepted invalid values for these fields, and users cannot correct an immutable field. */
 function validateOnCreate({ serviceName, volumeClaimTemplates = [] }: apps.StatefulSetSpec, errors: Errors): void {
   if (serviceName) errors.invalidEach("spec.serviceName", serviceName, dns1123Label(serviceName));
+  if (!errors.gates.has("StatefulSetTemplatesValidated")) return errors.skip("spec.volumeClaimTemplates");
   volumeClaimTemplates.forEach((claim, i) =>
     validatePersistentVolumeClaimSpec(claim.spec ?? {}, `spec.volumeClaimTemplates[${i}].spec`, errors),
   );

@@ -1,3 +1,4 @@
+import { defaultPodTemplate } from "../../defaults/pod.ts";
 import { deepEqual } from "../../equal.ts";
 import type * as batch from "../../gen/batch/v1.ts";
 import { age, ageColumn, booleanColumn, containerCells, name, nameColumn, number, text, timeSince, wide } from "../../printers/column.ts";
@@ -44,12 +45,14 @@ function validateTimeZone(name: string | undefined, errors: Errors): void {
 export const cronJob: Rules<batch.CronJob> = {
   generation: ["spec"],
   podTemplate: (c) => c.spec?.jobTemplate?.spec?.template,
-  defaults(c) {
+  defaults(c, gates) {
     c.spec.concurrencyPolicy ||= "Allow";
     c.spec.suspend ??= false;
     c.spec.successfulJobsHistoryLimit ??= 3;
     c.spec.failedJobsHistoryLimit ??= 1;
-    defaultJobTemplate(c.spec.jobTemplate?.spec);
+    const { spec } = c.spec.jobTemplate ?? {};
+    if (gates.has("CronJobConditionDefault")) defaultJobTemplate(spec);
+    else defaultPodTemplate(spec?.template);
   },
   validate(c, errors, old) {
     const { spec } = c;

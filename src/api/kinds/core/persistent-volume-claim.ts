@@ -67,14 +67,17 @@ const resizeStatuses = [
 const isVolumeResource = (name: string): boolean => name === "storage" || (qualifiedName(name).length === 0 && !isNativeResource(name));
 
 function validateStatus(status: core.PersistentVolumeClaimStatus, errors: Errors): void {
-  for (const key of ["allocatedResources", "allocatedResourceStatuses"] as const)
-    for (const name in status[key]) {
-      errors.invalidEach(`status.${key}`, name, qualifiedName(name));
-      if (qualifiedName(name).length === 0 && isNativeResource(name) && name !== "storage")
-        errors.notSupported(`status.${key}`, name, ["storage"]);
+  const statusesPath = errors.gates.has("ResizeStatusesErrorPath") ? "status.allocatedResourceStatuses" : "status.allocatedResourceStatus";
+  for (const [field, map] of [
+    ["status.allocatedResources", status.allocatedResources],
+    [statusesPath, status.allocatedResourceStatuses],
+  ] as const)
+    for (const name in map) {
+      errors.invalidEach(field, name, qualifiedName(name));
+      if (qualifiedName(name).length === 0 && isNativeResource(name) && name !== "storage") errors.notSupported(field, name, ["storage"]);
     }
   for (const [name, value] of Object.entries(status.allocatedResourceStatuses ?? {}))
-    if (!resizeStatuses.includes(value)) errors.notSupported("status.allocatedResourceStatuses", name, resizeStatuses);
+    if (!resizeStatuses.includes(value)) errors.notSupported(statusesPath, name, resizeStatuses);
   for (const key of ["capacity", "allocatedResources"] as const)
     for (const [name, quantity] of Object.entries(status[key] ?? {}))
       if (toValue(quantity) < 0 && (key === "capacity" || isVolumeResource(name)))

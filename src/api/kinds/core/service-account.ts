@@ -1,5 +1,5 @@
 import type * as core from "../../gen/core/v1.ts";
-import { age, ageColumn, name, nameColumn } from "../../printers/column.ts";
+import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
 
 import type { Rules } from "../model/kind.ts";
 
@@ -14,7 +14,8 @@ export const serviceAccount: Rules<core.ServiceAccount> = {
         ]
       : [],
   table: {
-    columns: [nameColumn, ageColumn],
-    cells: (s) => [name(s), age(s)],
+    columns: [nameColumn, text("Secrets"), ageColumn],
+    cells: (s) => [name(s), s.secrets?.length ?? 0, age(s)],
+    later: [["1.35", { columns: [nameColumn, ageColumn], cells: (s) => [name(s), age(s)] }]],
   },
 };

@@ -64,8 +64,6 @@ function validateSourceRanges({ metadata, spec }: core.Service, errors: Errors):
   else if (annotation) for (const cidr of annotation.split(",")) validateCIDR(cidr.trim(), field, errors);
 }
 
-const distributions = ["PreferClose", "PreferSameZone", "PreferSameNode"];
-
 function externalIp(s: core.Service): string {
   const ips = s.spec.externalIPs ?? [];
   if (s.spec.type === "ExternalName") return s.spec.externalName ?? "<none>";
@@ -78,20 +76,21 @@ const servicePort = (p: core.ServicePort) => (p.nodePort ? `${p.port}:${p.nodePo
 
 function warnings({ metadata, spec }: core.Service, _old: unknown, gates: FeatureGates): string[] {
   const { externalIPs = [], loadBalancerIP = "", clusterIPs = [], type } = spec;
+  const isHeadless = type === "ClusterIP" && spec.clusterIP === "None" && gates.has("HeadlessServiceWarnings");
   const conditionalWarnings: [isSet: boolean, text: string][] = [
     [
       gates.has("ExternalIPsDeprecated") && externalIPs.length > 0 && spec.clusterIP !== "None" && type !== "ExternalName",
       "spec.externalIPs is deprecated and may no longer be implemented in some clusters",
     ],
-    [type === "ClusterIP" && spec.clusterIP === "None" && loadBalancerIP !== "", "spec.loadBalancerIP is ignored for headless services"],
-    [type === "ClusterIP" && spec.clusterIP === "None" && externalIPs.length > 0, "spec.externalIPs is ignored for headless services"],
-    [
-      type === "ClusterIP" && spec.clusterIP === "None" && spec.sessionAffinity !== "None",
-      "spec.SessionAffinity is ignored for headless services",
-    ],
+    [isHeadless && loadBalancerIP !== "", "spec.loadBalancerIP is ignored for headless services"],
+    [isHeadless && externalIPs.length > 0, "spec.externalIPs is ignored for headless services"],
+    [isHeadless && spec.sessionAffinity !== "None", "spec.SessionAffinity is ignored for headless services"],
     [type === "ExternalName" && externalIPs.length > 0, 'spec.externalIPs is ignored when spec.type is "ExternalName"'],
     [type !== "ExternalName" && !!spec.externalName, 'spec.externalName is ignored when spec.type is not "ExternalName"'],
-    [spec.trafficDistribution === "PreferClose", 'spec.trafficDistribution: "PreferClose" is deprecated; use "PreferSameZone"'],
+    [
+      gates.has("PreferCloseDeprecated") && spec.trafficDistribution === "PreferClose",
+      'spec.trafficDistribution: "PreferClose" is deprecated; use "PreferSameZone"',
+    ],
     [
       metadata.annotations?.[TOPOLOGY_HINTS] !== undefined,
       `annotation ${TOPOLOGY_HINTS} is deprecated, please use ${TOPOLOGY_MODE} instead`,
@@ -158,6 +157,10 @@ export const service: Rules<core.Service> = {
       errors.skip("spec.ipFamilyPolicy");
     } else validateServiceAddresses(spec, errors);
     (spec.externalIPs ?? []).forEach((ip, i) => validateEndpointIP(ip, `spec.externalIPs[${i}]`, errors));
+    const distributions = [
+      "PreferClose",
+      ...(errors.gates.enabled("PreferSameTrafficDistribution") ? ["PreferSameZone", "PreferSameNode"] : []),
+    ];
     if (spec.trafficDistribution !== undefined && !distributions.includes(spec.trafficDistribution))
       errors.notSupported("spec.trafficDistribution", spec.trafficDistribution, distributions, true);
     const isLoadBalancer = spec.type === "LoadBalancer";

@@ -9,6 +9,8 @@ import { mutatingAdmissionPolicy as admissionregistrationMutatingAdmissionPolicy
 import { mutatingAdmissionPolicyBinding as admissionregistrationMutatingAdmissionPolicyBinding } from "../admissionregistration/mutating-admission-policy-binding.ts";
 import { mutatingAdmissionPolicyV1beta1 as admissionregistrationMutatingAdmissionPolicyV1beta1 } from "../admissionregistration/mutating-admission-policy-v1beta1.ts";
 import { mutatingAdmissionPolicyBindingV1beta1 as admissionregistrationMutatingAdmissionPolicyBindingV1beta1 } from "../admissionregistration/mutating-admission-policy-binding-v1beta1.ts";
+import { validatingAdmissionPolicyV1beta1 as admissionregistrationValidatingAdmissionPolicyV1beta1 } from "../admissionregistration/validating-admission-policy-v1beta1.ts";
+import { validatingAdmissionPolicyBindingV1beta1 as admissionregistrationValidatingAdmissionPolicyBindingV1beta1 } from "../admissionregistration/validating-admission-policy-binding-v1beta1.ts";
 import { customResourceDefinition as apiextensionsCustomResourceDefinition } from "../apiextensions/custom-resource-definition.ts";
 import { apiService as apiregistrationApiService } from "../apiregistration/api-service.ts";
 import { statefulSet as appsStatefulSet } from "../apps/stateful-set.ts";
@@ -29,6 +31,7 @@ import { cronJob as batchCronJob } from "../batch/cron-job.ts";
 import { certificateSigningRequest as certificatesCertificateSigningRequest } from "../certificates/certificate-signing-request.ts";
 import { clusterTrustBundle as certificatesClusterTrustBundle } from "../certificates/cluster-trust-bundle.ts";
 import { podCertificateRequest as certificatesPodCertificateRequest } from "../certificates/pod-certificate-request.ts";
+import { clusterTrustBundleV1beta1 as certificatesClusterTrustBundleV1beta1 } from "../certificates/cluster-trust-bundle-v1beta1.ts";
 import { lease as coordinationLease } from "../coordination/lease.ts";
 import { persistentVolume as corePersistentVolume } from "../core/persistent-volume.ts";
 import { persistentVolumeClaim as corePersistentVolumeClaim } from "../core/persistent-volume-claim.ts";
@@ -60,6 +63,8 @@ import { ingress as networkingIngress } from "../networking/ingress.ts";
 import { ingressClass as networkingIngressClass } from "../networking/ingress-class.ts";
 import { ipAddress as networkingIpAddress } from "../networking/ip-address.ts";
 import { serviceCidr as networkingServiceCidr } from "../networking/service-cidr.ts";
+import { ipAddressV1beta1 as networkingIpAddressV1beta1 } from "../networking/ip-address-v1beta1.ts";
+import { serviceCidrV1beta1 as networkingServiceCidrV1beta1 } from "../networking/service-cidr-v1beta1.ts";
 import { runtimeClass as nodeRuntimeClass } from "../node/runtime-class.ts";
 import { podDisruptionBudget as policyPodDisruptionBudget } from "../policy/pod-disruption-budget.ts";
 import { role as rbacRole } from "../rbac/role.ts";
@@ -71,6 +76,15 @@ import { resourceClaim as resourceResourceClaim } from "../resource/resource-cla
 import { deviceClass as resourceDeviceClass } from "../resource/device-class.ts";
 import { resourceClaimTemplate as resourceResourceClaimTemplate } from "../resource/resource-claim-template.ts";
 import { deviceTaintRule as resourceDeviceTaintRule } from "../resource/device-taint-rule.ts";
+import { resourceSliceV1beta1 as resourceResourceSliceV1beta1 } from "../resource/resource-slice-v1beta1.ts";
+import { resourceClaimV1beta1 as resourceResourceClaimV1beta1 } from "../resource/resource-claim-v1beta1.ts";
+import { resourceClaimTemplateV1beta1 as resourceResourceClaimTemplateV1beta1 } from "../resource/resource-claim-template-v1beta1.ts";
+import { deviceClassV1beta1 as resourceDeviceClassV1beta1 } from "../resource/device-class-v1beta1.ts";
+import { resourceSliceV1beta2 as resourceResourceSliceV1beta2 } from "../resource/resource-slice-v1beta2.ts";
+import { resourceClaimV1beta2 as resourceResourceClaimV1beta2 } from "../resource/resource-claim-v1beta2.ts";
+import { resourceClaimTemplateV1beta2 as resourceResourceClaimTemplateV1beta2 } from "../resource/resource-claim-template-v1beta2.ts";
+import { deviceClassV1beta2 as resourceDeviceClassV1beta2 } from "../resource/device-class-v1beta2.ts";
+import { deviceTaintRuleV1beta2 as resourceDeviceTaintRuleV1beta2 } from "../resource/device-taint-rule-v1beta2.ts";
 import { priorityClass as schedulingPriorityClass } from "../scheduling/priority-class.ts";
 import { storageClass as storageStorageClass } from "../storage/storage-class.ts";
 import { volumeAttachment as storageVolumeAttachment } from "../storage/volume-attachment.ts";
@@ -78,6 +92,7 @@ import { csiDriver as storageCsiDriver } from "../storage/csi-driver.ts";
 import { csiNode as storageCsiNode } from "../storage/csi-node.ts";
 import { csiStorageCapacity as storageCsiStorageCapacity } from "../storage/csi-storage-capacity.ts";
 import { volumeAttributesClass as storageVolumeAttributesClass } from "../storage/volume-attributes-class.ts";
+import { volumeAttributesClassV1beta1 as storageVolumeAttributesClassV1beta1 } from "../storage/volume-attributes-class-v1beta1.ts";
 import { storageVersionMigration as storagemigrationStorageVersionMigration } from "../storagemigration/storage-version-migration.ts";
 import { storageVersionMigrationV1beta1 as storagemigrationStorageVersionMigrationV1beta1 } from "../storagemigration/storage-version-migration-v1beta1.ts";
 
@@ -90,6 +105,8 @@ export const rules: { readonly [K in keyof Kinds]: Rules<Kinds[K]> } = {
   "admissionregistration.k8s.io/v1/MutatingAdmissionPolicyBinding": admissionregistrationMutatingAdmissionPolicyBinding,
   "admissionregistration.k8s.io/v1beta1/MutatingAdmissionPolicy": admissionregistrationMutatingAdmissionPolicyV1beta1,
   "admissionregistration.k8s.io/v1beta1/MutatingAdmissionPolicyBinding": admissionregistrationMutatingAdmissionPolicyBindingV1beta1,
+  "admissionregistration.k8s.io/v1beta1/ValidatingAdmissionPolicy": admissionregistrationValidatingAdmissionPolicyV1beta1,
+  "admissionregistration.k8s.io/v1beta1/ValidatingAdmissionPolicyBinding": admissionregistrationValidatingAdmissionPolicyBindingV1beta1,
   "apiextensions.k8s.io/v1/CustomResourceDefinition": apiextensionsCustomResourceDefinition,
   "apiregistration.k8s.io/v1/APIService": apiregistrationApiService,
   "apps/v1/StatefulSet": appsStatefulSet,
@@ -110,6 +127,7 @@ export const rules: { readonly [K in keyof Kinds]: Rules<Kinds[K]> } = {
   "certificates.k8s.io/v1/CertificateSigningRequest": certificatesCertificateSigningRequest,
   "certificates.k8s.io/v1/ClusterTrustBundle": certificatesClusterTrustBundle,
   "certificates.k8s.io/v1/PodCertificateRequest": certificatesPodCertificateRequest,
+  "certificates.k8s.io/v1beta1/ClusterTrustBundle": certificatesClusterTrustBundleV1beta1,
   "coordination.k8s.io/v1/Lease": coordinationLease,
   "v1/PersistentVolume": corePersistentVolume,
   "v1/PersistentVolumeClaim": corePersistentVolumeClaim,
@@ -141,6 +159,8 @@ export const rules: { readonly [K in keyof Kinds]: Rules<Kinds[K]> } = {
   "networking.k8s.io/v1/IngressClass": networkingIngressClass,
   "networking.k8s.io/v1/IPAddress": networkingIpAddress,
   "networking.k8s.io/v1/ServiceCIDR": networkingServiceCidr,
+  "networking.k8s.io/v1beta1/IPAddress": networkingIpAddressV1beta1,
+  "networking.k8s.io/v1beta1/ServiceCIDR": networkingServiceCidrV1beta1,
   "node.k8s.io/v1/RuntimeClass": nodeRuntimeClass,
   "policy/v1/PodDisruptionBudget": policyPodDisruptionBudget,
   "rbac.authorization.k8s.io/v1/Role": rbacRole,
@@ -152,6 +172,15 @@ export const rules: { readonly [K in keyof Kinds]: Rules<Kinds[K]> } = {
   "resource.k8s.io/v1/DeviceClass": resourceDeviceClass,
   "resource.k8s.io/v1/ResourceClaimTemplate": resourceResourceClaimTemplate,
   "resource.k8s.io/v1/DeviceTaintRule": resourceDeviceTaintRule,
+  "resource.k8s.io/v1beta1/ResourceSlice": resourceResourceSliceV1beta1,
+  "resource.k8s.io/v1beta1/ResourceClaim": resourceResourceClaimV1beta1,
+  "resource.k8s.io/v1beta1/ResourceClaimTemplate": resourceResourceClaimTemplateV1beta1,
+  "resource.k8s.io/v1beta1/DeviceClass": resourceDeviceClassV1beta1,
+  "resource.k8s.io/v1beta2/ResourceSlice": resourceResourceSliceV1beta2,
+  "resource.k8s.io/v1beta2/ResourceClaim": resourceResourceClaimV1beta2,
+  "resource.k8s.io/v1beta2/ResourceClaimTemplate": resourceResourceClaimTemplateV1beta2,
+  "resource.k8s.io/v1beta2/DeviceClass": resourceDeviceClassV1beta2,
+  "resource.k8s.io/v1beta2/DeviceTaintRule": resourceDeviceTaintRuleV1beta2,
   "scheduling.k8s.io/v1/PriorityClass": schedulingPriorityClass,
   "storage.k8s.io/v1/StorageClass": storageStorageClass,
   "storage.k8s.io/v1/VolumeAttachment": storageVolumeAttachment,
@@ -159,6 +188,7 @@ export const rules: { readonly [K in keyof Kinds]: Rules<Kinds[K]> } = {
   "storage.k8s.io/v1/CSINode": storageCsiNode,
   "storage.k8s.io/v1/CSIStorageCapacity": storageCsiStorageCapacity,
   "storage.k8s.io/v1/VolumeAttributesClass": storageVolumeAttributesClass,
+  "storage.k8s.io/v1beta1/VolumeAttributesClass": storageVolumeAttributesClassV1beta1,
   "storagemigration.k8s.io/v1/StorageVersionMigration": storagemigrationStorageVersionMigration,
   "storagemigration.k8s.io/v1beta1/StorageVersionMigration": storagemigrationStorageVersionMigrationV1beta1,
 };

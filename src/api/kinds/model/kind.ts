@@ -33,6 +33,8 @@ export interface KindInfo {
   readonly storageVersion?: string;
   /** The Kubernetes version that added it. */
   readonly since?: string;
+  /** The Kubernetes version that removed it. */
+  readonly until?: string;
   readonly schema: MessageSchema;
   readonly listSchema: MessageSchema;
 }
@@ -76,12 +78,18 @@ export interface Traits {
    * or the status.
    */
   readonly resetFields?: Readonly<Record<string, readonly string[]>>;
+  /** Before this version, a write to the status takes ownership of the metadata that it does not change. */
+  readonly statusResetFieldsSince?: KubernetesVersion;
   /** The kind's objects are deleted after --event-ttl. */
   readonly usesEventTtl?: true;
   /** Objects are stored as JSON, regardless of the storage media type. */
   readonly storedAsJson: boolean;
   /** The feature gate without which the kind is not served. */
   readonly gate?: Feature;
+  /** A feature gate that serves the kind before `since` too. kubun's components use the stable version where upstream's use the beta. */
+  readonly earlyGate?: Feature;
+  /** Set for a beta version that only --runtime-config turns on. Upstream removes it three versions after `deprecatedSince`. */
+  readonly beta?: { readonly deprecatedSince: string; readonly namesReplacement?: true };
   /** The Kubernetes version from which `storageVersion` no longer applies, and the stable version is stored. */
   readonly storageVersionUntil?: KubernetesVersion;
   /** Upstream's deprecation warning for the resource. */
@@ -205,9 +213,22 @@ export function storageVersionOf(kind: Kind, version: KubernetesVersion): string
   return storesStableVersion ? stored.version.replace(/(alpha|beta).*/, "") : (stored.storageVersion ?? stored.version);
 }
 
-/** A kind with the subresources that it has in a Kubernetes version. */
-export const kindForVersion = (version: KubernetesVersion, kind: Kind): Kind =>
-  kind.statusSince && existsIn(version, { since: kind.statusSince }) ? { ...kind, subresources: [...kind.subresources, "status"] } : kind;
+function deprecationWarning({ group, version, kind, beta }: Kind): string {
+  const { deprecatedSince, namesReplacement } = beta!;
+  const replacement = namesReplacement ? `; use ${group}/v1 ${kind}` : "";
+  return `${group}/${version} ${kind} is deprecated in v${deprecatedSince}+, unavailable in v1.${minorOf(deprecatedSince) + 3}+${replacement}`;
+}
+
+/** A kind with the subresources, reset fields and deprecation warning that it has in a Kubernetes version. */
+export function kindForVersion(version: KubernetesVersion, kind: Kind): Kind {
+  const hasReached = (since: string | undefined): boolean => since !== undefined && existsIn(version, { since });
+  const changes: Partial<Kind> = {
+    ...(hasReached(kind.statusSince) && { subresources: [...kind.subresources, "status"] }),
+    ...(hasReached(kind.beta?.deprecatedSince) && { deprecated: deprecationWarning(kind) }),
+    ...(!existsIn(version, { since: kind.statusResetFieldsSince }) && { resetFields: { status: ["spec"] } }),
+  };
+  return Object.keys(changes).length > 0 ? { ...kind, ...changes } : kind;
+}
 
 /** Builds a kind from its names and rules. */
 export function makeKind(info: KindInfo, rules: AnyRules = {}): Kind {

@@ -5,6 +5,8 @@ import { canonicalAddressProblem } from "../../validation/addresses.ts";
 import type { Rules } from "../model/kind.ts";
 
 export const ipAddress: Rules<networking.IPAddress> = {
+  storageVersion: "v1beta1",
+  storageVersionUntil: "1.34",
   nameErrors: (text) => [canonicalAddressProblem(text) ?? []].flat(),
   immutable: ["spec.parentRef"],
   fields: {

@@ -6,6 +6,8 @@ import { IMMUTABLE } from "../../validation/errors.ts";
 import type { Rules } from "../model/kind.ts";
 
 export const serviceCidr: Rules<networking.ServiceCIDR> = {
+  storageVersion: "v1beta1",
+  storageVersionUntil: "1.34",
   statusUpdatePreserves: "metadata",
   /** Existing CIDRs are immutable, but one of the other IP family can be added. */
   validate({ spec }, errors, old) {

@@ -3,6 +3,7 @@ import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts
 import { setAllocationDefaults, validateResourceClaimStatus } from "../../validation/claim-status.ts";
 import { setDeviceClaimDefaults, validateDeviceClaim } from "../../validation/devices.ts";
 import type { Rules } from "../model/kind.ts";
+import { sinceV1 } from "./versions.ts";
 
 function state({ metadata, status }: resource.ResourceClaim): string {
   const { deletionTimestamp: deleted } = metadata;
@@ -13,8 +14,10 @@ function state({ metadata, status }: resource.ResourceClaim): string {
 }
 
 export const resourceClaim: Rules<resource.ResourceClaim> = {
+  ...sinceV1,
   returnDeletedObject: true,
   statusUpdatePreserves: "metadata",
+  statusResetFieldsSince: "1.35",
   immutable: ["spec"],
   defaults({ spec, status }) {
     setDeviceClaimDefaults(spec?.devices);
@@ -22,7 +25,7 @@ export const resourceClaim: Rules<resource.ResourceClaim> = {
   },
   validate(c, errors, old, subresource) {
     if (subresource === "status") validateResourceClaimStatus(c, old, errors);
-    if (old) errors.skip("spec");
+    if (old && (subresource || errors.gates.has("DeclarativeDeviceValidation"))) errors.skip("spec");
     else validateDeviceClaim(c.spec.devices, "spec.devices", errors);
   },
   table: {

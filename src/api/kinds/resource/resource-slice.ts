@@ -4,8 +4,14 @@ import { timestamp } from "../../rules/time.ts";
 import { validatePoolName, validateResourceSliceSpec } from "../../validation/device-slice.ts";
 import { IMMUTABLE } from "../../validation/errors.ts";
 import type { Rules } from "../model/kind.ts";
+import { sinceV1 } from "./versions.ts";
+
+export function setTaintDefaults(taints: readonly resource.DeviceTaint[]): void {
+  for (const taint of taints) taint.timeAdded ??= timestamp(Date.now());
+}
 
 export const resourceSlice: Rules<resource.ResourceSlice> = {
+  ...sinceV1,
   returnDeletedObject: true,
   generation: ["spec"],
   immutable: ["spec.driver", "spec.nodeName"],
@@ -15,7 +21,7 @@ export const resourceSlice: Rules<resource.ResourceSlice> = {
     "spec.pool.name": (s) => s.spec?.pool?.name,
   },
   defaults({ spec }) {
-    for (const taint of (spec?.devices ?? []).flatMap(({ taints = [] }) => taints)) taint.timeAdded ??= timestamp(Date.now());
+    setTaintDefaults((spec?.devices ?? []).flatMap(({ taints = [] }) => taints));
   },
   validate({ spec }, errors, old) {
     const { name = "", resourceSliceCount: count = 0, generation = 0 } = spec.pool ?? {};

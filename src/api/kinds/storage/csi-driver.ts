@@ -54,8 +54,11 @@ export const csiDriver: Rules<storage.CSIDriver> = {
         "serviceAccountTokenInSecrets is set but no tokenRequests are specified",
       );
   },
-  warnings: ({ spec }, old) =>
-    spec.tokenRequests?.length && spec.serviceAccountTokenInSecrets === undefined && !deepEqual(spec.tokenRequests, old?.spec.tokenRequests)
+  warnings: ({ spec }, old, gates) =>
+    gates.allEnabled("CSIServiceAccountTokenSecrets") &&
+    spec.tokenRequests?.length &&
+    spec.serviceAccountTokenInSecrets === undefined &&
+    !deepEqual(spec.tokenRequests, old?.spec.tokenRequests)
       ? [
           "spec.serviceAccountTokenInSecrets is unset; if supported by this CSI driver, set to true to prevent possible logging of tokens in volume attributes",
         ]

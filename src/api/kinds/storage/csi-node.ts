@@ -56,8 +56,8 @@ export const csiNode: Rules<storage.CSINode> = {
       });
       const before = old?.spec.drivers?.find((d) => d.name === driver.name);
       // A driver may update its allocatable volume count.
-      if (before && !deepEqual({ ...driver, allocatable: undefined }, { ...before, allocatable: undefined }))
-        errors.invalid("spec.drivers", driver, IMMUTABLE);
+      const mutable = errors.gates.enabled("MutableCSINodeAllocatableCount") ? { allocatable: undefined } : {};
+      if (before && !deepEqual({ ...driver, ...mutable }, { ...before, ...mutable })) errors.invalid("spec.drivers", driver, IMMUTABLE);
     });
   },
   table: {

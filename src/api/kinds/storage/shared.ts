@@ -5,8 +5,10 @@ import { dns1123Subdomain, qualifiedName } from "../../names.ts";
 import type { Errors } from "../../validation/errors.ts";
 
 /** Validates the name of a CSI driver. */
-export function validateDriverName(name: string | undefined, field: string, errors: Errors): void {
-  if (!name) return errors.required(field);
+export function validateDriverName(given: string | undefined, field: string, errors: Errors): void {
+  const name = given ?? "";
+  if (!name) errors.required(field);
+  if (!name && errors.gates.has("EmptyDriverNameOnlyRequired")) return;
   if (name.length > 63) errors.tooLong(field, 63);
   errors.invalidEach(field, name, dns1123Subdomain(name.toLowerCase()));
 }

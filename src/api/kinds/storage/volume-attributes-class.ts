@@ -5,6 +5,7 @@ import type { Rules } from "../model/kind.ts";
 import { validateParameters, validateProvisioner } from "./shared.ts";
 
 export const volumeAttributesClass: Rules<storage.VolumeAttributesClass> = {
+  earlyGate: "VolumeAttributesClass",
   returnDeletedObject: true,
   storageVersion: "v1beta1",
   storageVersionUntil: "1.36",

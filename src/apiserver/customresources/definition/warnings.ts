@@ -11,7 +11,7 @@ function warningsOf({ spec }: CustomResourceDefinition, gates: FeatureGates): st
   const sets = new Set<string>();
   const visit = (schema: JSONSchemaProps) => {
     const { type, format } = schema;
-    if (format && (type === "string" || gates.has("CRDNumericFormats")) && !enforcedFormat(schema, gates))
+    if (format && gates.has("CRDFormatWarning") && (type === "string" || gates.has("CRDNumericFormats")) && !enforcedFormat(schema, gates))
       formats.push(`unrecognized format ${JSON.stringify(format)}`);
     const items = schema["x-kubernetes-list-type"] === "set" ? itemsOf(schema)?.type : undefined;
     if ((items === "object" || items === "array") && gates.has("CRDSetItemsWarning"))

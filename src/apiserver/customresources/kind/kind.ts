@@ -12,7 +12,7 @@ import type {
 import { definedKind, type Kind } from "../../../api/kinds/model/kind.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { nameInCalicoGroup } from "../../../api/rules/calico-groups.ts";
-import { forbidden } from "../../../api/status.ts";
+import { forbidden, methodNotAllowed, StatusError } from "../../../api/status.ts";
 import { isQualifiedFinalizer } from "../../../api/validation/meta.ts";
 import type { Strategy } from "../../registry/registry.ts";
 import { someSchema } from "../definition/walk.ts";
@@ -128,8 +128,10 @@ function kindOf(
       return errors;
     },
     authorizeWrite({ object, old }) {
-      if (!old && host.isTerminating())
-        throw forbidden(resource, object.metadata.name ?? "", "create not allowed while custom resource definition is terminating");
+      if (old || !host.isTerminating()) return;
+      const message = "create not allowed while custom resource definition is terminating";
+      if (host.gates.has("TerminatingCRDForbidden")) throw forbidden(resource, object.metadata.name ?? "", message);
+      throw new StatusError({ ...methodNotAllowed().status, message, details: { group: resource.group, kind: resource.resource } });
     },
     ...(subresources.scale ? { subresources: { scale: customScaleSubresource(subresources.scale) as never } } : {}),
   };

@@ -26,8 +26,9 @@ export function checkEmbedded(value: Json, schema: JSONSchemaProps | undefined, 
 
 function checkResource(value: { [name: string]: Json }, errors: Errors, at: string): void {
   const { apiVersion, kind, metadata } = value;
-  if (apiVersion === undefined) errors.required(`${at}.apiVersion`);
-  if (kind === undefined) errors.required(`${at}.kind`);
+  const detail = errors.gates.has("ErrorsOmitFieldName") ? "" : "must not be empty";
+  if (apiVersion === undefined) errors.required(`${at}.apiVersion`, detail);
+  if (kind === undefined) errors.required(`${at}.kind`, detail);
   if (apiVersion !== undefined) {
     if (typeof apiVersion !== "string") errors.invalid(`${at}.apiVersion`, apiVersion, "must be a string");
     else if (apiVersion === "") errors.invalid(`${at}.apiVersion`, apiVersion, "must not be empty");

@@ -127,7 +127,7 @@ export const isInRange = (n: number | bigint, type: string | undefined, format: 
 
 /** The format of a schema, if values are validated against it. Numeric formats are validated from 1.36 on. */
 export function enforcedFormat({ type, format }: JSONSchemaProps, gates: FeatureGates): string | undefined {
-  if (!format) return undefined;
+  if (!format || (format.startsWith("k8s") && !gates.has("CRDNameFormats"))) return undefined;
   const isText = !type || type === "string" || !gates.has("CRDNumericFormats");
   return (isText ? isKnownFormat(format) : ranges.has(`${type}/${format}`)) ? format : undefined;
 }

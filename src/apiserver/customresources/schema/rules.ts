@@ -160,7 +160,7 @@ class RuleEvaluator {
         (message && this.#evaluateMessage(message, messageVariables)) ?? (rule.message ? rule.message.trim() : `failed rule: ${trimmed}`);
       const child = rule.fieldPath ? findField(rule.fieldPath, schema) : undefined;
       const errorPath = child && "path" in child ? `${at}${at === "" || child.path.startsWith("[") ? "" : "."}${child.path}` : field;
-      const found = failure(errorPath, value, why, rule.reason);
+      const found = failure(errorPath, this.errors.gates.has("CELErrorShowsValue") ? value : type, why, rule.reason);
       // Ratcheting: an unchanged invalid value only causes a warning.
       if (!isTransition && unchanged) this.warnings.push(`${found.field}: ${found.message}`);
       else this.errors.list.push(found);

@@ -9,7 +9,7 @@ import type { Strategy } from "../../registry/registry.ts";
 import { binding } from "../../subresources/binding.ts";
 import { eviction } from "../../subresources/eviction.ts";
 import { readWholeObject, updateOnly } from "../../subresources/subresource.ts";
-import { copyAppArmorAnnotations } from "./apparmor.ts";
+import { addAppArmorAnnotations, copyAppArmorAnnotations } from "./apparmor.ts";
 import { defaultHttpProtocols, keepHttpProtocols } from "./http-protocol.ts";
 import { mergeLabelKeys } from "./label-keys.ts";
 
@@ -56,6 +56,7 @@ function preserveObservedGeneration(next: core.PodStatus, old: core.PodStatus): 
 export const pod: Strategy<core.Pod> = {
   prepareCreate(p, context, gates) {
     copyAppArmorAnnotations(p, context);
+    if (!gates.has("NoAppArmorAnnotations")) addAppArmorAnnotations(p);
     mergeLabelKeys(p, gates);
     if (gates.enabled("H2CContainerProbe")) defaultHttpProtocols(p.spec);
     if (p.spec && gates.enabled("PodLevelResourcesFixDefaulting")) defaultPodResources(p.spec, gates);

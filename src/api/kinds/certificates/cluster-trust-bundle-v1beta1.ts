@@ -1,0 +1,1 @@
+export { clusterTrustBundle as clusterTrustBundleV1beta1 } from "./cluster-trust-bundle.ts";

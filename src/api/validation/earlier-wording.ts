@@ -1,0 +1,50 @@
+// The wording of errors before 1.35, for changes that upstream made in many rules at once. Validation writes the newer wording.
+import type { FeatureGates } from "../features/gates.ts";
+import type { FieldError } from "../status.ts";
+
+/** Replaces a part of the message, where the kind and the field match, as in "Pod spec.os.name". */
+type Rewording = readonly [field: RegExp, newer: string | RegExp, earlier: string];
+
+const ANY = /^/;
+
+const labelErrors: readonly Rewording[] = [
+  [ANY, /(must be no more than (?:63|253)) bytes/g, "$1 characters"],
+  [ANY, "a valid label key must consist", "a qualified name must consist"],
+];
+
+const fieldNames: readonly Rewording[] = [
+  [/ownerReferences\.kind$/, "must not be empty", "kind $&"],
+  [/ownerReferences\.name$/, "must not be empty", "name $&"],
+  [/ownerReferences\.uid$/, "must not be empty", "uid $&"],
+  [/conditions\[\d+\]\.(lastTransitionTime|reason)$/, /^Required value$/, "$&: must be set"],
+  [/^(FlowSchema|PriorityLevelConfiguration) status\.conditions\[\d+\]\.type$/, /^Required value$/, "$&: must not be empty"],
+  [/ spec\.type$/, "must be 'Exempt' if and only if `name`", "type must be 'Exempt' if and only if name"],
+  [/ status\.completionTime$/, "must be equal to or after `startTime`", "completionTime cannot be set before startTime"],
+  [/ status\.uncountedTerminatedPods$/, "must be empty for", "uncountedTerminatedPods needs to be empty for"],
+  [/^Ingress(Class)? .*(resource|parameters)\.kind$/, /^Required value$/, "$&: kind is required"],
+  [/^Ingress(Class)? .*(resource|parameters)\.name$/, /^Required value$/, "$&: name is required"],
+  [/spec\.os\.name$/, /^Required value$/, "$&: cannot be empty"],
+  [/variables\[\d+\]\.name$/, "must be a valid CEL identifier", "name is not a valid CEL identifier"],
+  [/dnsConfig\.searches/, /_\?(\[a-z0-9\]\(\[-)_/g, "$1"],
+  [ANY, "when `hostUsers` is false", "when `pod.Spec.HostUsers` is false"],
+  [/validations\[\d+\]\.message$/, /must (be non-empty|not contain line)/, "message $&"],
+  [/validations\[\d+\]\.fieldPath$/, /must (be non-empty|not contain line|be a valid path)/, "fieldPath $&"],
+  [/\.selectableFields$/, "may only be set when `version.schema.openAPIV3Schema`", "may only be set when version.schema.openAPIV3Schema"],
+  [/\.selectableFields$/, "may only be set when", "selectableFields $&"],
+  [/\.schema\.openAPIV3Schema$/, /^Required value$/, "$&: schemas are required"],
+];
+
+const limits: readonly Rewording[] = [[ANY, /^Too (long|many).* 1 (byte|item)$/, "$&s"]];
+
+export function withEarlierWording(kind: string, errors: readonly FieldError[], gates: FeatureGates): readonly FieldError[] {
+  const rewordings = [
+    ...(gates.has("LabelErrorsReworded") ? [] : labelErrors),
+    ...(gates.has("ErrorsOmitFieldName") ? [] : fieldNames),
+    ...(gates.has("SingularLimits") ? [] : limits),
+  ];
+  if (rewordings.length === 0) return errors;
+  return errors.map((error) => {
+    const applying = rewordings.filter(([field]) => field.test(`${kind} ${error.field}`));
+    return { ...error, message: applying.reduce((text, [, newer, earlier]) => text.replace(newer, earlier), error.message) };
+  });
+}

@@ -1,0 +1,1 @@
+export { validatingAdmissionPolicy as validatingAdmissionPolicyV1beta1 } from "./validating-admission-policy.ts";

@@ -1,0 +1,1 @@
+export { deviceClass as deviceClassV1beta2 } from "./device-class.ts";

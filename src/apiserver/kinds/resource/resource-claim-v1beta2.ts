@@ -1,0 +1,1 @@
+export { resourceClaim as resourceClaimV1beta2 } from "./resource-claim.ts";
