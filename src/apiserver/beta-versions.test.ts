@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { MemoryStore } from "../store/memory.ts";
 import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
+import { until } from "../testing/until.ts";
 import { types } from "./testing/raw-requests.ts";
 
 const runtimeConfig = { "api/beta": true };
@@ -67,4 +68,24 @@ test("an object that was written in v1beta1 of 1.33 can be applied after that ve
   expect((await s.call("GET", claims("v1beta1"))).code).toBe(404);
   const labelled = { apiVersion: "resource.k8s.io/v1", kind: "ResourceClaim", metadata: { name: "a", labels: { a: "a" } } };
   expect((await s.call("PATCH", `${claims("v1")}/a?fieldManager=new`, labelled, types.apply)).body).toMatchObject(labelled);
+});
+
+test.each([true, false])("a policy for a beta version applies to v1 if that version is served: %p", async (isServed) => {
+  await using s = await startApiServer({ runtimeConfig: { "resource.k8s.io/v1beta2": isServed } });
+  const GROUP = "/apis/admissionregistration.k8s.io/v1";
+  const deny = async (name: string, version: string, resource: string): Promise<void> => {
+    const resourceRules = [{ apiGroups: ["resource.k8s.io"], apiVersions: [version], operations: ["CREATE"], resources: [resource] }];
+    const [metadata, validations] = [{ name }, [{ expression: "false" }]];
+    await s.call("POST", `${GROUP}/validatingadmissionpolicies`, { metadata, spec: { matchConstraints: { resourceRules }, validations } });
+    await s.call("POST", `${GROUP}/validatingadmissionpolicybindings`, {
+      metadata,
+      spec: { policyName: name, validationActions: ["Deny"] },
+    });
+  };
+  const isDenied = async (path: string) => (await s.call("POST", `${path}?dryRun=All`, { metadata: { name: "a" }, spec: {} })).code === 422;
+  await deny("beta", "v1beta2", "resourceclaims");
+  // Once the later policy is in effect, so is the first.
+  await deny("stable", "v1", "deviceclasses");
+  await until("the policies", () => isDenied("/apis/resource.k8s.io/v1/deviceclasses"));
+  expect(await isDenied(claims("v1"))).toBe(isServed);
 });

@@ -35,6 +35,7 @@ const pod = (container: object = {}, spec: object = {}) => ({ spec: { containers
 const workload = (template: object, spec: object = {}) => ({
   spec: { selector: { matchLabels: { a: "a" } }, template: { metadata: { labels: { a: "a" } }, ...template }, ...spec },
 });
+const storage = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1" } } };
 const service = (spec: object) => ({ spec: { ports: [{ port: 1 }], ...spec } });
 const slice = (spec: object) => ({ spec: { driver: "d", allNodes: true, pool: { name: "p", resourceSliceCount: 1 }, ...spec } });
 const request = { name: "r", exactly: { deviceClassName: "c" } };
@@ -99,6 +100,13 @@ test.each<[text: string, versions: string, path: string, body: object]>([
     pod({ volumeMounts: [{ name: "a", mountPath: "/a" }] }, { volumes: [{ name: "a", image: { reference: "i" } }] }),
   ],
   ["matchLabelKeys[0]: Invalid", "1.33", PODS, pod({}, { topologySpreadConstraints: [{ matchLabelKeys: ["/"] }] })],
+  ['"f:pullPolicy"', "1.35", PODS, pod({}, { volumes: [{ name: "a", image: { reference: "i" } }] })],
+  [
+    '"volumeAttributesClassName":"a"',
+    "1.33 1.34 1.35",
+    SETS,
+    workload(pod(), { volumeClaimTemplates: [{ metadata: { name: "a" }, spec: { ...storage, volumeAttributesClassName: "a" } }] }),
+  ],
   ["cannot be empty", "1.33", PODS, pod({}, { os: {} })],
   ["is '_?[a-z0-9]", "1.34 1.35", PODS, pod({}, { dnsConfig: { searches: ["*"] } })],
   ["kind is required", "1.33", "/apis/networking.k8s.io/v1/ingressclasses", { spec: { parameters: {} } }],
@@ -158,7 +166,7 @@ test.each<[text: string, versions: string, path: string, body: object, subresour
     "status.allocatedResourceStatus:",
     "1.33",
     collection("persistentvolumeclaims"),
-    { spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1" } } } },
+    { spec: storage },
     "/status",
     { status: { allocatedResourceStatuses: { storage: "a" } } },
   ],
@@ -169,6 +177,14 @@ test.each<[text: string, versions: string, path: string, body: object, subresour
     claim({}),
     "/status",
     { status: { allocation: { allocationTimestamp: "2020-01-01T00:00:00Z" } } },
+  ],
+  [
+    'attacher: Invalid value: ""',
+    "",
+    "/apis/storage.k8s.io/v1/volumeattachments",
+    { spec: { attacher: "a", nodeName: "n", source: { persistentVolumeName: "v" } } },
+    "",
+    { spec: { attacher: null } },
   ],
   ["63 characters", "1.33 1.34", SETS, workload(pod()), "/scale", { metadata: { labels: { a: LONG } } }],
   ['"f:labels"', "1.34", CLAIMS, claim({}), "/status", ownMetadata],
@@ -233,7 +249,7 @@ describe("a custom resource", () => {
       });
 
   beforeAll(async () => {
-    const properties = { a: { type: "string", maxLength: 1 }, b: { type: "string" } };
+    const properties = { a: { type: "string", maxLength: 1 }, b: { type: "string" }, c: { type: "integer" } };
     const spec = { type: "object", properties, "x-kubernetes-validations": [{ rule: "!has(self.b)", message: "no b" }] };
     for (const s of servers) {
       await s.call("POST", CRDS, definition("ports", spec));
@@ -245,6 +261,9 @@ describe("a custom resource", () => {
     expect(await where('Invalid value: "object": no b', create({ b: "b" }))).toBe("1.33 1.34"));
 
   test("has a limit of '1 bytes' in 1.33", async () => expect(await where("more than 1 bytes", create({ a: "aa" }))).toBe("1.33"));
+
+  test("has no integer beyond 64 bits", async () =>
+    expect(await where('must be of type integer: "number"', create({ c: 1e19 }))).toBe("1.33 1.34 1.35"));
 
   test("of a terminating CRD is refused with 405 in 1.33", async () => {
     for (const s of servers) {
@@ -263,9 +282,10 @@ test("an apply can omit the name of an image pull secret", async () => {
 });
 
 test("an apply needs each key of a list element in 1.33", async () => {
-  const body = { apiVersion: "v1", kind: "Pod", metadata: { name: "a" }, ...pod({ ports: [{ protocol: "TCP" }] }) };
-  const apply = (s: TestApiServer) => send(s, { method: "PATCH", path: `${PODS}/a?fieldManager=a`, type: types.apply, body });
-  expect(await where('omits key field "containerPort"', apply)).toBe("1.33");
+  const body = { apiVersion: "v1", kind: "ServiceAccount", metadata: { name: "a" }, secrets: [{}] };
+  const path = `${collection("serviceaccounts")}/a?fieldManager=a`;
+  const apply = (s: TestApiServer) => send(s, { method: "PATCH", path, type: types.apply, body });
+  expect(await where('omits key field "name"', apply)).toBe("1.33");
 });
 
 test("the error for 2^63 has all of its digits", async () => {

@@ -125,7 +125,8 @@ export function admissionSource(
       return changed.flatMap((next, i) => (next ? [pipelinedUpdates.add(storage, watchCache, keys[i]!, next)] : []));
     },
     resourceForKind: (version, kind) => [...resources.all()].find(({ info }) => info.kind === kind && apiVersion(info) === version),
-    equivalentResources: (resource) => [...resources.all()].filter((r) => r !== resource && r.watchCache === resource.watchCache),
+    equivalentResources: (resource) =>
+      [...resources.all()].filter((r) => r !== resource && r.watchCache === resource.watchCache && !resources.disabled.has(r.info)),
     async ensureNamespace(name) {
       const object = { kind: "Namespace", apiVersion: "v1", metadata: { name }, spec: {} };
       await create(registry(), resources.mustFind("", "v1", "namespaces"), { user: loopbackUser }, undefined, object).catch((error) => {

@@ -210,19 +210,23 @@ test("1.33 schedules and runs pods without the APIs of devices and volume attrib
   expect(condition(lost, "PodScheduled")!.message).toContain("selector. preemption:");
 });
 
-test("1.33 allocates devices with its feature gate, and a generated claim blocks its pod's deletion", async () => {
-  const featureGates = { DynamicResourceAllocation: true };
-  await using old = await Cluster.start({ kubernetesVersion: "1.33", featureGates, nodes: 1, simulated: true });
-  const apply = (apiVersion: string, kind: string, spec: object) =>
-    old.apply({ apiVersion, kind, metadata: { name: "a" }, spec } as KubeObject);
-  const pool = { name: "pool", generation: 1, resourceSliceCount: 1 };
-  await apply("resource.k8s.io/v1", "ResourceSlice", { driver: "a", nodeName: NODE, pool, devices: [{ name: "d" }] });
-  await apply("resource.k8s.io/v1", "DeviceClass", {});
-  await apply("resource.k8s.io/v1", "ResourceClaimTemplate", {
-    spec: { devices: { requests: [{ name: "r", exactly: { deviceClassName: "a" } }] } },
-  });
-  await apply("v1", "Pod", { containers: [{ name: "c", image: "i" }], resourceClaims: [{ name: "c", resourceClaimTemplateName: "a" }] });
-  await old.waitFor("v1/Pod", "a", "Ready");
-  const { items } = await old.in("resource.k8s.io/v1/ResourceClaim", "default").list();
-  expect(items).toMatchObject([{ metadata: { ownerReferences: [{ blockOwnerDeletion: true }] }, status: { allocation: {} } }]);
-});
+test.each(["1.33", "1.34"])(
+  "%s allocates devices, without their tolerations, and a generated claim blocks its pod's deletion",
+  async (kubernetesVersion) => {
+    const featureGates = { DynamicResourceAllocation: true };
+    await using old = await Cluster.start({ kubernetesVersion, featureGates, nodes: 1, simulated: true });
+    const apply = (apiVersion: string, kind: string, spec: object) =>
+      old.apply({ apiVersion, kind, metadata: { name: "a" }, spec } as KubeObject);
+    const pool = { name: "pool", generation: 1, resourceSliceCount: 1 };
+    await apply("resource.k8s.io/v1", "ResourceSlice", { driver: "a", nodeName: NODE, pool, devices: [{ name: "d" }] });
+    await apply("resource.k8s.io/v1", "DeviceClass", {});
+    await apply("resource.k8s.io/v1", "ResourceClaimTemplate", {
+      spec: { devices: { requests: [{ name: "r", exactly: { deviceClassName: "a", tolerations: [{ operator: "Exists" }] } }] } },
+    });
+    await apply("v1", "Pod", { containers: [{ name: "c", image: "i" }], resourceClaims: [{ name: "c", resourceClaimTemplateName: "a" }] });
+    await old.waitFor("v1/Pod", "a", "Ready");
+    const { items } = await old.in("resource.k8s.io/v1/ResourceClaim", "default").list();
+    expect(items).toMatchObject([{ metadata: { ownerReferences: [{ blockOwnerDeletion: true }] }, status: { allocation: {} } }]);
+    expect(items[0]!.status!.allocation!.devices!.results![0]).not.toHaveProperty("tolerations");
+  },
+);

@@ -61,7 +61,7 @@ function projection(p: core.VolumeProjection): void {
   for (const i of p.downwardAPI?.items ?? []) fieldRef(i.fieldRef);
 }
 
-function volume(v: core.Volume): void {
+function volume(v: core.Volume, gates: FeatureGates): void {
   if (Object.keys(v).length <= 1) v.emptyDir = {};
   if (v.secret) v.secret.defaultMode ??= MODE;
   if (v.configMap) v.configMap.defaultMode ??= MODE;
@@ -74,12 +74,12 @@ function volume(v: core.Volume): void {
     v.projected.sources?.forEach(projection);
   }
   defaultVolumeSource(v);
-  if (v.image) v.image.pullPolicy ||= pullPolicy(v.image.reference ?? "");
+  if (v.image && gates.allEnabled("ImageVolume")) v.image.pullPolicy ||= pullPolicy(v.image.reference ?? "");
   if (v.ephemeral?.volumeClaimTemplate) v.ephemeral.volumeClaimTemplate.spec.volumeMode ??= "Filesystem";
 }
 
 /** Defaults that a pod and a template share. */
-function podSpec(spec: core.PodSpec): void {
+function podSpec(spec: core.PodSpec, gates: FeatureGates): void {
   spec.dnsPolicy ||= "ClusterFirst";
   spec.restartPolicy ||= "Always";
   spec.securityContext ??= {};
@@ -88,7 +88,7 @@ function podSpec(spec: core.PodSpec): void {
   if (spec.serviceAccountName) spec.serviceAccount = spec.serviceAccountName;
   else if (spec.serviceAccount) spec.serviceAccountName = spec.serviceAccount;
   for (const c of allContainers(spec)) container(c);
-  spec.volumes?.forEach(volume);
+  for (const v of spec.volumes ?? []) volume(v, gates);
 }
 
 /** Requests default to the limits. */
@@ -107,7 +107,7 @@ function addresses(status: core.PodStatus | undefined): void {
 
 export function setPodDefaults(p: core.Pod, gates: FeatureGates): void {
   addresses(p.status);
-  podSpec(p.spec);
+  podSpec(p.spec, gates);
   p.spec.enableServiceLinks ??= true;
   // Older pods may have a negative grace period.
   if (p.spec.terminationGracePeriodSeconds! < 0) p.spec.terminationGracePeriodSeconds = 1;
@@ -120,6 +120,6 @@ export function setPodDefaults(p: core.Pod, gates: FeatureGates): void {
   if (!gates.enabled("PodLevelResourcesFixDefaulting")) defaultPodResources(p.spec, gates);
 }
 
-export function defaultPodTemplate(t: core.PodTemplateSpec | undefined): void {
-  if (t?.spec) podSpec(t.spec);
+export function defaultPodTemplate(t: core.PodTemplateSpec | undefined, gates: FeatureGates): void {
+  if (t?.spec) podSpec(t.spec, gates);
 }

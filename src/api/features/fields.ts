@@ -48,6 +48,7 @@ const parents: Readonly<Record<string, "always" | "empty">> = {
 /** Fields that are dropped only from one kind, and not from templates of that kind. */
 const onlyIn: Readonly<Record<string, string>> = {
   "TypedObjectReference.namespace": "k8s.io.api.core.v1.PersistentVolumeClaim",
+  "PersistentVolumeClaimSpec.volumeAttributesClassName": "k8s.io.api.core.v1.PersistentVolumeClaim",
 };
 
 /** Returns a field's name with its message's name as a prefix, such as "ContainerStatus.stopSignal". */

@@ -149,8 +149,9 @@ function validatePodFailurePolicy(spec: Spec, policy: batch.PodFailurePolicy, fi
     if (conditions.length > 20) errors.tooMany(`${at}.onPodConditions`, conditions.length, 20);
     for (const [j, c] of conditions.entries()) {
       errors.invalidEach(`${at}.onPodConditions[${j}].type`, c.type, qualifiedName(c.type));
-      if (!c.status) errors.required(`${at}.onPodConditions[${j}].status`, 'valid values: ["False" "True" "Unknown"]');
-      else if (!conditionStatuses.includes(c.status))
+      if (!c.status && !errors.gates.has("CronJobConditionDefault"))
+        errors.required(`${at}.onPodConditions[${j}].status`, 'valid values: ["False" "True" "Unknown"]');
+      else if (c.status && !conditionStatuses.includes(c.status))
         errors.notSupported(`${at}.onPodConditions[${j}].status`, c.status, conditionStatuses);
     }
     if (codes && conditions.length > 0) errors.invalid(at, rule, "specifying both OnExitCodes and OnPodConditions is not supported");

@@ -17,7 +17,7 @@ export function buildAllocationResult(
   deviceResults: readonly DeviceResult[],
   selectedRequests: readonly RequestData[],
   node: core.Node,
-  { compactConfig }: Features,
+  { compactConfig, taints }: Features,
 ): resource.AllocationResult {
   const all = [...classConfigs(selectedRequests), ...claimConfigs(spec.devices, selectedRequests)];
   const config = compactConfig ? compacted(all, selectedRequests) : all;
@@ -30,7 +30,7 @@ export function buildAllocationResult(
         pool: candidate.pool.name,
         device: candidate.device.name,
         ...(adminAccess ? { adminAccess: true } : {}),
-        ...(request.tolerations?.length ? { tolerations: request.tolerations } : {}),
+        ...(taints && request.tolerations?.length ? { tolerations: request.tolerations } : {}),
         ...(candidate.device.bindingConditions?.length
           ? { bindingConditions: candidate.device.bindingConditions, bindingFailureConditions: candidate.device.bindingFailureConditions }
           : {}),

@@ -155,7 +155,7 @@ const shownValue = new RegExp(
 
 /** Where 1.33 prints a value in Go's syntax: `[]string{"a"}`, `core.Taint{…}`, `0x1` or a name without quotes. */
 const goValue =
-  /^(Invalid value|Unsupported value|Duplicate value|Not found): (?=\[\]\*?\w|map\[|\(\*|&?\w+\.\w+[{(]|0x|<nil>|\d{4}-\d\d-|[^\s:"]*(: |$))/;
+  /^(Invalid value|Unsupported value|Duplicate value|Not found): (?=\[\]\*?\w|map\[|\(\*|&?\w+\.\w+[{(]|0x|<nil>|\d{4}-\d\d-| ?[^\s:"]* ?(: |$))/;
 
 /** Replaces such a value with null. It ends at the first ": " outside quotes and brackets. */
 function withoutGoValue(message: string): string {

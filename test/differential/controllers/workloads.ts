@@ -180,7 +180,7 @@ const job: Workload = {
   },
 };
 
-function service(dice: Dice): Step {
+function service(dice: Dice, minor: number): Step {
   return create("v1/Service", NAME, {
     spec: {
       selector: labels,
@@ -190,7 +190,7 @@ function service(dice: Dice): Step {
       ],
       clusterIP: dice.maybe(0.4, "None"),
       publishNotReadyAddresses: dice.maybe(0.3, true),
-      trafficDistribution: dice.pick(undefined, "PreferClose", "PreferSameNode"),
+      trafficDistribution: dice.pick(undefined, "PreferClose", minor >= 34 ? "PreferSameNode" : undefined),
     },
   });
 }
@@ -230,7 +230,7 @@ const rolloutThatEndsPaused: readonly Step[] = [
   { do: "runKubelets", times: 2 },
 ];
 
-function scenarioOf(workload: Workload, dice: Dice): Scenario {
+function scenarioOf(workload: Workload, dice: Dice, minor: number): Scenario {
   const { kind } = workload;
   const run = (): Step => ({ do: "runKubelets", times: dice.pick(1, 1, 2, 8) });
   const first = create(kind, NAME, { spec: workload.spec(dice) });
@@ -250,10 +250,14 @@ function scenarioOf(workload: Workload, dice: Dice): Scenario {
   if (workload === deployment) steps.push(...rolloutThatEndsPaused);
   if (workload === replicaSet) steps.push(...podOnAbsentNode);
   const nodes = Array.from({ length: workload === daemonSet ? NODES : 1 }, (_, i) => createNode(i, { pods: "110" }, { daemon: "yes" }));
-  const beside = [dice.maybe(0.3, service(dice)), dice.maybe(0.3, disruptionBudget(dice, labels)), dice.maybe(0.15, quota(dice))];
+  const beside = [dice.maybe(0.3, service(dice, minor)), dice.maybe(0.3, disruptionBudget(dice, labels)), dice.maybe(0.15, quota(dice))];
   return { family: kind.split("/").at(-1)!, setup: [...nodes, ...beside.flatMap((step) => step ?? [])], steps };
 }
 
-export const workloadScenarios: readonly ((dice: Dice) => Scenario)[] = [deployment, statefulSet, daemonSet, job, replicaSet].map(
-  (workload) => (dice) => scenarioOf(workload, dice),
-);
+export const workloadScenarios: readonly ((dice: Dice, minor: number) => Scenario)[] = [
+  deployment,
+  statefulSet,
+  daemonSet,
+  job,
+  replicaSet,
+].map((workload) => (dice, minor) => scenarioOf(workload, dice, minor));

@@ -15,7 +15,7 @@ export const daemonSet: Rules<apps.DaemonSet> = {
   generation: ["spec"],
   podTemplate: (s) => s.spec?.template,
   templateGeneration: (d) => d.metadata.annotations?.[TEMPLATE_GENERATION],
-  defaults(d) {
+  defaults(d, gates) {
     // Upstream's conversion always writes the annotation before field management runs. The strategy sets the real value.
     d.metadata.annotations = { [TEMPLATE_GENERATION]: "0", ...d.metadata.annotations };
     d.spec.updateStrategy ??= {};
@@ -29,7 +29,7 @@ export const daemonSet: Rules<apps.DaemonSet> = {
     const { rollingUpdate } = d.spec.updateStrategy;
     if (rollingUpdate) d.spec.updateStrategy.rollingUpdate = { maxUnavailable: 0, maxSurge: 0, ...rollingUpdate };
     d.spec.revisionHistoryLimit ??= 10;
-    defaultPodTemplate(d.spec.template);
+    defaultPodTemplate(d.spec.template, gates);
   },
   validate(d, errors, old, subresource) {
     if (subresource === "status") {

@@ -14,7 +14,7 @@ export const deployment: Rules<apps.Deployment> = {
   generation: ["spec", "metadata.annotations"],
   statusUpdatePreserves: "labels",
   podTemplate: (d) => d.spec?.template,
-  defaults(d) {
+  defaults(d, gates) {
     const spec = d.spec;
     spec.replicas ??= 1;
     spec.strategy ??= {};
@@ -26,7 +26,7 @@ export const deployment: Rules<apps.Deployment> = {
     }
     spec.revisionHistoryLimit ??= 10;
     spec.progressDeadlineSeconds ??= 600;
-    defaultPodTemplate(spec.template);
+    defaultPodTemplate(spec.template, gates);
   },
   validate(d, errors, old, subresource) {
     if (subresource === "status") {

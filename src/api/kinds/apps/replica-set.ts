@@ -13,9 +13,9 @@ export const replicaSet: Rules<apps.ReplicaSet> = {
     "status.replicas": (r) => String(r.status?.replicas ?? 0),
   },
   podTemplate: (r) => r.spec?.template,
-  defaults(r) {
+  defaults(r, gates) {
     r.spec.replicas ??= 1;
-    defaultPodTemplate(r.spec.template);
+    defaultPodTemplate(r.spec.template, gates);
   },
   validate(r, errors, old, subresource) {
     if (subresource === "status") {

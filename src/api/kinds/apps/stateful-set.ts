@@ -92,7 +92,7 @@ export const statefulSet: Rules<apps.StatefulSet> = {
     spec.persistentVolumeClaimRetentionPolicy.whenScaled ||= "Retain";
     spec.replicas ??= 1;
     spec.revisionHistoryLimit ??= 10;
-    defaultPodTemplate(spec.template);
+    defaultPodTemplate(spec.template, gates);
     for (const claim of spec.volumeClaimTemplates ?? []) {
       claimDefaults(claim);
       Object.assign(claim, claimKind);

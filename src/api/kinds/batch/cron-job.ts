@@ -51,8 +51,8 @@ export const cronJob: Rules<batch.CronJob> = {
     c.spec.successfulJobsHistoryLimit ??= 3;
     c.spec.failedJobsHistoryLimit ??= 1;
     const { spec } = c.spec.jobTemplate ?? {};
-    if (gates.has("CronJobConditionDefault")) defaultJobTemplate(spec);
-    else defaultPodTemplate(spec?.template);
+    if (gates.has("CronJobConditionDefault")) defaultJobTemplate(spec, gates);
+    else defaultPodTemplate(spec?.template, gates);
   },
   validate(c, errors, old) {
     const { spec } = c;

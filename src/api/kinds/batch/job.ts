@@ -1,5 +1,6 @@
 import { defaultPodTemplate } from "../../defaults/pod.ts";
 import { deepEqual } from "../../equal.ts";
+import type { FeatureGates } from "../../features/gates.ts";
 import type * as batch from "../../gen/batch/v1.ts";
 import type { PodSpec } from "../../gen/core/v1.ts";
 import { dns1123Label } from "../../names.ts";
@@ -15,7 +16,7 @@ import { withoutNodeConstraints } from "../../validation/pod-update.ts";
 import { nameWarnings } from "../../warnings/names.ts";
 import type { Rules } from "../model/kind.ts";
 
-function defaultJobSpec(spec: batch.JobSpec): void {
+function defaultJobSpec(spec: batch.JobSpec, gates: FeatureGates): void {
   if (spec.completions === undefined && spec.parallelism === undefined) spec.completions = 1;
   spec.parallelism ??= 1;
   spec.backoffLimit ??= spec.backoffLimitPerIndex !== undefined ? 2 ** 31 - 1 : 6;
@@ -23,13 +24,13 @@ function defaultJobSpec(spec: batch.JobSpec): void {
   spec.suspend ??= false;
   spec.manualSelector ??= false;
   spec.podReplacementPolicy ??= spec.podFailurePolicy ? "Failed" : "TerminatingOrFailed";
-  defaultJobTemplate(spec);
+  defaultJobTemplate(spec, gates);
 }
 
 /** Applies the defaults that Jobs share with a CronJob's jobTemplate. The remaining defaults are applied when the Job is created. */
-export function defaultJobTemplate(spec: batch.JobSpec | undefined): void {
+export function defaultJobTemplate(spec: batch.JobSpec | undefined, gates: FeatureGates): void {
   for (const rule of spec?.podFailurePolicy?.rules ?? []) for (const p of rule.onPodConditions ?? []) p.status ||= "True";
-  defaultPodTemplate(spec?.template);
+  defaultPodTemplate(spec?.template, gates);
 }
 
 /** Validates and returns the generated controller-uid and job-name pod labels of a Job that does not set manualSelector. */
@@ -112,10 +113,10 @@ export const job: Rules<batch.Job> = {
     "status.successful": (j) => String(j.status?.succeeded ?? 0),
   },
   podTemplate: (j) => j.spec?.template,
-  defaults(j) {
+  defaults(j, gates) {
     const labels = j.spec.template?.metadata?.labels;
     if (labels && (!j.metadata.labels || Object.keys(j.metadata.labels).length === 0)) j.metadata.labels = labels;
-    defaultJobSpec(j.spec);
+    defaultJobSpec(j.spec, gates);
   },
   validate(j, errors, old, subresource) {
     if (old && subresource === "status") return validateJobStatusUpdate(j, old, errors);

@@ -9,7 +9,7 @@ export const podTemplate: Rules<core.PodTemplate> = {
   returnDeletedObject: true,
   generation: ["template"],
   podTemplate: (t) => t.template,
-  defaults: (t) => defaultPodTemplate(t.template),
+  defaults: (t, gates) => defaultPodTemplate(t.template, gates),
   validate: (t, errors) => validatePodTemplate(t.template, "template", errors),
   table: {
     columns: [nameColumn, text("Containers"), text("Images"), text("Pod Labels")],

@@ -16,14 +16,14 @@ export const replicationController: Rules<core.ReplicationController> = {
     "status.replicas": (r) => String(r.status?.replicas ?? 0),
   },
   podTemplate: (r) => r.spec?.template,
-  defaults(r) {
+  defaults(r, gates) {
     const labels = r.spec.template?.metadata?.labels;
     if (labels && Object.keys(labels).length > 0) {
       if (!r.spec.selector || Object.keys(r.spec.selector).length === 0) r.spec.selector = labels;
       if (!r.metadata.labels || Object.keys(r.metadata.labels).length === 0) r.metadata.labels = labels;
     }
     r.spec.replicas ??= 1;
-    defaultPodTemplate(r.spec.template);
+    defaultPodTemplate(r.spec.template, gates);
   },
   validate(r, errors, _, subresource) {
     if (subresource === "status") {

@@ -20,7 +20,8 @@ export const volumeAttachment: Rules<storage.VolumeAttachment> = {
   },
   validate({ spec, status }, errors, old) {
     const checksNames = !old || errors.gates.has("AttachmentNamesOnUpdate");
-    if (checksNames || !spec.attacher) validateDriverName(spec.attacher, "spec.attacher", errors);
+    if (checksNames) validateDriverName(spec.attacher, "spec.attacher", errors);
+    else if (!spec.attacher) errors.required("spec.attacher");
     errors.invalidEach("spec.nodeName", spec.nodeName ?? "", dns1123Subdomain(spec.nodeName ?? ""));
     const { inlineVolumeSpec: inline, persistentVolumeName: name } = spec.source ?? {};
     const exactlyOneMessage = "must specify exactly one of inlineVolumeSpec and persistentVolumeName";

@@ -4,6 +4,7 @@ import { roundInt64 } from "../../../api/codec/exact.ts";
 import type { Mutable } from "../../../api/equal.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { stringifyJson } from "../../../platform/bigint-json.ts";
+import { isInt64 } from "../schema/formats.ts";
 
 type Object = Record<string, unknown>;
 
@@ -28,7 +29,7 @@ const goType = (value: unknown): string => {
   if (value === null) return "<nil>";
   if (Array.isArray(value)) return "[]interface {}";
   if (typeof value === "bigint") return "int64";
-  return typeof value === "number" ? (Number.isInteger(value) ? "int64" : "float64") : goNames[typeof value]!;
+  return typeof value === "number" ? (isInt64(value) ? "int64" : "float64") : goNames[typeof value]!;
 };
 const mismatch = (path: string, value: unknown, expected: string) => {
   const shown = typeof value === "string" ? value : stringifyJson(value);
@@ -39,7 +40,7 @@ export function integerAt(object: KubeObject, path: string): FieldLookup<number>
   const value = valueAt(object, path);
   if (value === undefined) return { value: 0, missing: true };
   if (typeof value === "bigint") return { value: roundInt64(value) };
-  return Number.isInteger(value) ? { value: value as number } : { value: 0, error: mismatch(path, value, "int64") };
+  return typeof value === "number" && isInt64(value) ? { value } : { value: 0, error: mismatch(path, value, "int64") };
 }
 
 export function textAt(object: KubeObject, path: string): FieldLookup<string> {

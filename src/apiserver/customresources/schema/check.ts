@@ -10,7 +10,7 @@ import { MAX_CAUSES } from "../../../api/status.ts";
 import type { Errors } from "../../../api/validation/errors.ts";
 import { stringifyJson } from "../../../platform/bigint-json.ts";
 import { fieldSchemaOf, itemsOf, type Json } from "./fields.ts";
-import { enforcedFormat, hasFormat, isInRange } from "./formats.ts";
+import { enforcedFormat, hasFormat, isInRange, isInt64 } from "./formats.ts";
 
 /** The correlated old value in an update. */
 export interface CorrelatedOldValue {
@@ -64,7 +64,7 @@ const numeric = (v: Json): v is number => typeof v === "number" || typeof v === 
 function typeOf(v: Json): string {
   if (v === null) return "null";
   if (Array.isArray(v)) return "array";
-  if (numeric(v)) return typeof v === "bigint" || Number.isInteger(v) ? "integer" : "number";
+  if (numeric(v)) return typeof v === "bigint" || isInt64(v) ? "integer" : "number";
   return typeof v === "boolean" ? "boolean" : typeof v;
 }
 

@@ -1,6 +1,7 @@
 // Compiles a schema to closures, as a fast path for valid values.
 // The closures build no paths or messages. Errors come from check.ts, lists.ts and embedded.ts,
 // which also handle schemas with rare keywords.
+
 import { compileRegex } from "../../../api/cel/library/regex.ts";
 import { runeCount } from "../../../api/cel/model/values.ts";
 import { isObject } from "../../../api/equal.ts";
@@ -11,7 +12,7 @@ import { stringifyJson } from "../../../platform/bigint-json.ts";
 import { checkSchema } from "./check.ts";
 import { checkEmbedded } from "./embedded.ts";
 import { itemsOf, type Json } from "./fields.ts";
-import { enforcedFormat, hasFormat, isInRange } from "./formats.ts";
+import { enforcedFormat, hasFormat, isInRange, isInt64 } from "./formats.ts";
 import { checkLists } from "./lists.ts";
 
 type Accepts = (value: Json) => boolean;
@@ -79,7 +80,7 @@ const compileNumber: Compile = (schema, gates) => {
   if (!fitsFormat(minimum) || !fitsFormat(maximum)) return interpreted(schema, gates);
   return (value) =>
     typeof value === "number" &&
-    (type === "number" || Number.isInteger(value)) &&
+    (type === "number" || isInt64(value)) &&
     value >= (minimum ?? -Infinity) &&
     value <= (maximum ?? Infinity) &&
     fitsFormat(value);

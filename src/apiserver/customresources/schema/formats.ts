@@ -111,6 +111,9 @@ export const isKnownFormat = (format: string): boolean => Object.hasOwn(formats,
 /** Whether a string matches a format. True for unknown formats. */
 export const hasFormat = (text: string, format: string): boolean => !isKnownFormat(format) || formats[normalizeName(format)]!(text);
 
+/** Go decodes any other number as a float64, which is not of the type integer. */
+export const isInt64 = (n: number): boolean => Number.isInteger(n) && Math.abs(n) < 2 ** 63;
+
 const fitsBits = (bits: number) => (n: number | bigint) =>
   (typeof n === "bigint" || Number.isInteger(n)) && BigInt.asIntN(bits, BigInt(n)) === BigInt(n);
 
