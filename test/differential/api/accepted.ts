@@ -216,6 +216,11 @@ export const apiDifferences: readonly Row<Pattern>[] = [
     reason: "Clients retry a 500.",
   },
   {
+    accepts: [error("Pod", /^metadata\.annotations/, INVALID, /^(201|404|409)/, { subresource: "binding", ...until134 })],
+    difference: "A Binding's annotations are validated as a pod's.",
+    reason: "They are copied to the pod. Upstream 1.34 and earlier store invalid ones.",
+  },
+  {
     accepts: [error("Service", /^($|spec|metadata)/, INVALID, /^500 .*failed to allocate requested HealthCheck/)],
     difference: "A Service that asks for a `healthCheckNodePort` that it cannot have gets 422 instead of 500.",
     reason: "So it is for other node ports, and clients retry a 500.",
