@@ -2,10 +2,10 @@
 // listed as read by code must be read.
 import { join, resolve } from "node:path";
 import { versionChanges } from "../src/api/features/changes.ts";
-import { fieldName, keptFields, reachableMessages } from "../src/api/features/fields.ts";
+import { fieldName, keptFields } from "../src/api/features/fields.ts";
 import { featureGateTable, gatesByComponent } from "../src/api/features/table.ts";
 import { kinds } from "../src/api/kinds/mod.ts";
-import { allMessages, type FieldSchema, type MessageSchema } from "../src/api/schema.ts";
+import { allMessages, type FieldSchema, type MessageSchema, reachableMessages } from "../src/api/schema.ts";
 
 const root = resolve(import.meta.dirname, "..");
 

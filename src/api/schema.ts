@@ -187,6 +187,13 @@ function fieldForVersion(version: KubernetesVersion, field: FieldSchema): FieldS
   return { ...field, values: { ...type, values: type.values.filter((value) => existsIn(version, { since: type.since![value] })) } };
 }
 
+/** All messages that are reachable from `schema`, starting with itself. Messages can be recursive. */
+export function reachableMessages(schema: MessageSchema): Set<MessageSchema> {
+  const found = new Set([schema]);
+  for (const message of found) for (const { message: inner } of message.jsonFields) if (inner) found.add(inner);
+  return found;
+}
+
 /** Every message of proto/. */
 export const allMessages = (): MessageSchema[] => Object.keys(table().messages).map(messageSchema);
 

@@ -89,3 +89,12 @@ test.each([true, false])("a policy for a beta version applies to v1 if that vers
   await until("the policies", () => isDenied("/apis/resource.k8s.io/v1/deviceclasses"));
   expect(await isDenied(claims("v1"))).toBe(isServed);
 });
+
+test("a VolumeAttributesClass is stored as v1, which earlier releases read", async () => {
+  const store = new MemoryStore();
+  await using s = await startApiServer({ store, runtimeConfig });
+  const body = { metadata: { name: "a" }, driverName: "d", parameters: { a: "a" } };
+  expect((await s.call("POST", "/apis/storage.k8s.io/v1beta1/volumeattributesclasses", body)).body.apiVersion).toEndWith("/v1beta1");
+  const { kvs } = await store.range(Buffer.from("/registry/volumeattributesclasses/a"));
+  expect(Buffer.from(kvs[0]!.value).toString()).toMatch(/storage\.k8s\.io\/v1\b/);
+});

@@ -1,7 +1,6 @@
 // Fields that earlier Kubernetes versions write as null where later ones omit them. Only responses get the nulls: in a stored pod
 // template, they would be a change after an upgrade, and start a rollout.
-import { reachableMessages } from "../features/fields.ts";
-import type { MessageSchema } from "../schema.ts";
+import { type MessageSchema, reachableMessages } from "../schema.ts";
 import { existsIn, type KubernetesVersion } from "../version.ts";
 
 type Json = Record<string, unknown>;

@@ -2,7 +2,7 @@
 // upstream's strategies).
 
 import type * as coreV1 from "../gen/core/v1.ts";
-import type { FieldSchema, MessageSchema } from "../schema.ts";
+import { type FieldSchema, type MessageSchema, reachableMessages } from "../schema.ts";
 import type { FeatureGates } from "./gates.ts";
 import { dropFromPodSpec, hasDisabledPodFeatures } from "./pod-spec.ts";
 import { unimplementedGates } from "./table.ts";
@@ -70,13 +70,6 @@ interface FieldsInUse {
   readonly fields: Set<FieldSchema>;
   /** The old value to pass to `customDrop`. A kind has at most one pod spec. */
   podSpec?: Json;
-}
-
-/** All messages that are reachable from `schema`, starting with itself. Messages can be recursive. */
-export function reachableMessages(schema: MessageSchema): Set<MessageSchema> {
-  const found = new Set([schema]);
-  for (const message of found) for (const { message: inner } of message.jsonFields) if (inner) found.add(inner);
-  return found;
 }
 
 /** Selects the direct fields of a message to check. */

@@ -1,6 +1,7 @@
 // Validates the spec of a ResourceSlice (pkg/apis/resource/validation, validateResourceSliceSpec).
 
 import { Buffer } from "../../platform/buffer.ts";
+import { isObject } from "../equal.ts";
 import type * as resource from "../gen/resource/v1.ts";
 import { dns1123Label, dns1123Subdomain, labelValue, qualifiedName } from "../names.ts";
 import { compareQuantity } from "../quantity.ts";
@@ -138,7 +139,7 @@ function validateCounters(map: Record<string, resource.Counter> | undefined, fie
 }
 
 /** Validates a list whose items have unique names. */
-function validateNamedItems<T extends string | object>(
+function validateNamedItems<T>(
   list: readonly T[] | undefined,
   max: number,
   nameOf: (item: T) => string,
@@ -152,10 +153,7 @@ function validateNamedItems<T extends string | object>(
     const at = `${field}[${i}]`;
     check(item, at);
     if (seen.has(nameOf(item)))
-      errors.duplicate(
-        typeof item === "string" ? at : duplicatePath(at, "counterSet" in item ? "counterSet" : "name", errors),
-        nameOf(item),
-      );
+      errors.duplicate(isObject(item) ? duplicatePath(at, "counterSet" in item ? "counterSet" : "name", errors) : at, nameOf(item));
     seen.add(nameOf(item));
   });
 }

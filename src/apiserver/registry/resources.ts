@@ -47,7 +47,8 @@ export class ResourceTable implements Resources {
       // A removed version is kept for its conversion, because managedFields can still name it.
       if (info.virtual || !isAvailable(info.storedAs ?? info, gates)) continue;
       const strategy = strategies[nameOfKind(info)] ?? {};
-      const versions = hasIdenticalVersion(info) ? { versions: identicalVersions(info, storageVersionOf(info, gates.version)) } : {};
+      const storageVersion = info.storedAsV1 ? "v1" : storageVersionOf(info, gates.version);
+      const versions = hasIdenticalVersion(info) ? { versions: identicalVersions(info, storageVersion) } : {};
       this.#byPath.set(pathOf(info), this.#open(info, { ...versions, ...strategy }));
     }
   }

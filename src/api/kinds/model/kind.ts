@@ -92,6 +92,8 @@ export interface Traits {
   readonly beta?: { readonly deprecatedSince: string; readonly namesReplacement?: true };
   /** The Kubernetes version from which `storageVersion` no longer applies, and the stable version is stored. */
   readonly storageVersionUntil?: KubernetesVersion;
+  /** Objects are stored as v1 whatever `storageVersion` is, because earlier releases of kubun read only that. */
+  readonly storedAsV1?: true;
   /** Upstream's deprecation warning for the resource. */
   readonly deprecated?: string;
 }
