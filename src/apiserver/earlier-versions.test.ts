@@ -83,7 +83,12 @@ test.each<[text: string, versions: string, path: string, body: object]>([
   ['"PreferClose" is deprecated', "1.35", SERVICES, service({ trafficDistribution: "PreferClose" })],
   ['Unsupported value: "PreferSameNode"', "1.33", SERVICES, service({ trafficDistribution: "PreferSameNode" })],
   ["serviceAccountTokenInSecrets is unset", "1.35", "/apis/storage.k8s.io/v1/csidrivers", { spec: { tokenRequests: [{ audience: "a" }] } }],
-  ["tolerations.tolerations[0]", "1.33 1.34", "/apis/node.k8s.io/v1/runtimeclasses", { handler: "a", scheduling: { tolerations: [{}] } }],
+  [
+    "tolerations.tolerations[0].effect",
+    "1.33 1.34",
+    "/apis/node.k8s.io/v1/runtimeclasses",
+    { handler: "a", scheduling: { tolerations: [{ effect: "a" }] } },
+  ],
   ["type must be 'Exempt'", "1.33", "/apis/flowcontrol.apiserver.k8s.io/v1/prioritylevelconfigurations", { spec: { type: "Exempt" } }],
   ["requests[1].name: Duplicate value", "1.34", CLAIMS, claim({ requests: [request, request] })],
   ["must include a domain", "1.34", CLAIMS, claim({ constraints: [{ matchAttribute: "a" }] })],
@@ -153,6 +158,14 @@ test.each<[text: string, versions: string, path: string, body: object, subresour
     { spec: { drivers: [allocatable] } },
   ],
   ["deviceClassName: Required value", "1.34", CLAIMS, claim({}), "", claim({ requests: [{ name: "r", exactly: {} }] })],
+  [
+    "compilation failed",
+    "1.34",
+    CLAIMS,
+    claim({}),
+    "",
+    claim({ requests: [{ name: "r", exactly: { deviceClassName: "c", selectors: [{ cel: {} }] } }] }),
+  ],
   ['"observedGeneration":1', "1.34 1.35", PODS, pod(), "/status", { status: { observedGeneration: 1 } }],
   [
     "resources cannot be resized",

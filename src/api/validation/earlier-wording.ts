@@ -36,6 +36,9 @@ const fieldNames: readonly Rewording[] = [
 
 const limits: readonly Rewording[] = [[ANY, /^Too (long|many).* 1 (byte|item)$/, "$&s"]];
 
+/** The path of a toleration's field, which 1.34 and earlier spell "scheduling.tolerations.tolerations[0].key". */
+const RUNTIME_CLASS_TOLERATION = /^scheduling\.tolerations(?=\[\d+\]\.)/;
+
 export function withEarlierWording(kind: string, errors: readonly FieldError[], gates: FeatureGates): readonly FieldError[] {
   const rewordings = [
     ...(gates.has("LabelErrorsReworded") ? [] : labelErrors),
@@ -44,7 +47,9 @@ export function withEarlierWording(kind: string, errors: readonly FieldError[], 
   ];
   if (rewordings.length === 0) return errors;
   return errors.map((error) => {
-    const applying = rewordings.filter(([field]) => field.test(`${kind} ${error.field}`));
-    return { ...error, message: applying.reduce((text, [, newer, earlier]) => text.replace(newer, earlier), error.message) };
+    const applying = rewordings.filter(([where]) => where.test(`${kind} ${error.field}`));
+    const repeatsField = kind === "RuntimeClass" && !gates.has("RuntimeClassTolerationsPath");
+    const field = repeatsField ? error.field.replace(RUNTIME_CLASS_TOLERATION, "$&.tolerations") : error.field;
+    return { ...error, field, message: applying.reduce((text, [, newer, earlier]) => text.replace(newer, earlier), error.message) };
   });
 }

@@ -22,5 +22,5 @@ test("a kind with another storage version has a conversion", () => {
     "events.k8s.io/v1/Event",
     ...["ResourceSlice", "ResourceClaim", "ResourceClaimTemplate", "DeviceClass"].map((kind) => `resource.k8s.io/v1beta1/${kind}`),
   ]);
-  expect(names.map((name) => kindNamed(name as keyof typeof strategies).storedAs !== undefined)).toEqual([true, true]);
+  expect(names.map((name) => kindNamed(name as keyof typeof strategies).storedAs !== undefined)).toEqual(names.map(() => true));
 });

@@ -92,6 +92,13 @@ export const controllerDifferences: readonly Row<Pattern>[] = [
       "Upstream stops at the first pod that is not ready, so after a change to `Retain` it can still delete that pod's PVCs and later ones.",
   },
   {
+    accepts: [
+      { kind: "ControllerRevision", field: /^data\.spec\.template\..*metadata\.creationTimestamp$/, ours: ABSENT, upstream: /^null$/ },
+    ],
+    difference: "In 1.33, the template in a ControllerRevision has no `creationTimestamp: null`.",
+    reason: "With it, the revision would no longer match its workload after an upgrade to 1.34.",
+  },
+  {
     difference: "A StatefulSet that is being deleted in the foreground gets no new ControllerRevision.",
     reason: "Upstream recreates the one that the garbage collector has just deleted.",
   },

@@ -2,8 +2,9 @@
 
 import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { FeatureGates } from "../../../src/api/features/gates.ts";
 import type { KubeObject } from "../../../src/api/object.ts";
-import { minorOf } from "../../../src/api/version.ts";
+import { minorOf, parseKubernetesVersion } from "../../../src/api/version.ts";
 import { InformerFactory } from "../../../src/client/informer.ts";
 import { builtin, type Collection } from "../../../src/client/resources.ts";
 import { Cluster } from "../../../src/library/cluster.ts";
@@ -77,7 +78,7 @@ const apiServerArgs = ["disable-admission-plugins=TaintNodesByCondition,ServiceA
 
 export class Pair implements AsyncDisposable {
   readonly #resources = new AsyncDisposableStack();
-  readonly #clusters: { cluster: Cluster; sides: Map<string, Side> }[] = [];
+  readonly #clusters: { cluster: Cluster; sides: Map<string, Side>; nominates: boolean }[] = [];
   #scopes = 0;
 
   static async start(versions: Versions): Promise<Pair> {
@@ -95,9 +96,9 @@ export class Pair implements AsyncDisposable {
   /** A new namespace in each cluster. */
   async newScope(): Promise<readonly [ours: Side, upstream: Side]> {
     const name = `scope${String(this.#scopes++).padStart(4, "0")}`;
-    const sides = this.#clusters.map(async ({ cluster, sides }) => {
+    const sides = this.#clusters.map(async ({ cluster, sides, nominates }) => {
       await cluster.in("v1/Namespace").create({ metadata: { name }, spec: {} });
-      return sides.set(name, new Side(cluster.client.transport, name)).get(name)!;
+      return sides.set(name, new Side(cluster.client.transport, name, nominates)).get(name)!;
     });
     return (await Promise.all(sides)) as [Side, Side];
   }
@@ -121,7 +122,8 @@ export class Pair implements AsyncDisposable {
         .on({ add: (object) => observe(object), update: (_, object) => observe(object), delete: (object) => observe(object, true) });
     }
     informers.start();
-    this.#clusters.push({ cluster, sides });
+    const gates = new FeatureGates(features.featureGates, parseKubernetesVersion(versions.kubun));
+    this.#clusters.push({ cluster, sides, nominates: gates.enabled("NominatedNodeNameForExpectation") });
     return cluster;
   }
 

@@ -26,6 +26,7 @@ export class Side {
   hasUnreadyPodEnded = false;
   readonly #api: ApiTransport;
   readonly #scope: string;
+  readonly #nominates: boolean;
   readonly #describer: Describer;
   readonly #objects = new Map<string, KubeObject>();
   readonly #deletedPods: object[] = [];
@@ -37,7 +38,9 @@ export class Side {
   /** The snapshot as JSON, if the last write of the scenario changed a node. */
   #beforeNodeChange = "";
 
-  constructor(api: ApiTransport, scope: string) {
+  /** @param nominates whether the scheduler nominates a node for a pod that waits for its volumes */
+  constructor(api: ApiTransport, scope: string, nominates: boolean) {
+    this.#nominates = nominates;
     this.#api = api;
     this.#scope = scope;
     this.#describer = new Describer(scope);
@@ -110,7 +113,14 @@ export class Side {
 
   /** On a busy machine, a pod of low priority can wait long behind those of other scenarios. */
   get awaitsScheduler(): boolean {
-    return this.#pods().some(({ spec, status }) => !spec.nodeName && !status?.conditions?.length && !status?.nominatedNodeName);
+    // Without a nomination, only its PVC shows that a pod has a node and waits for a volume.
+    const hasSelectedNode = (claim: string | undefined): boolean =>
+      this.#objects
+        .values()
+        .some(({ metadata }) => metadata.name === claim && metadata.annotations?.["volume.kubernetes.io/selected-node"]);
+    return this.#pods()
+      .filter(({ spec, status }) => !spec.nodeName && !status?.conditions?.length && !status?.nominatedNodeName)
+      .some(({ spec }) => this.#nominates || !spec.volumes?.some((volume) => hasSelectedNode(volume.persistentVolumeClaim?.claimName)));
   }
 
   /** Whether an ordered StatefulSet waits for one of its pods. */

@@ -18,11 +18,7 @@ export const runtimeClass: Rules<node.RuntimeClass> = {
     else errors.invalidEach("handler", r.handler, dns1123Label(r.handler));
     const { nodeSelector, tolerations: tolerationList } = r.scheduling ?? {};
     validateLabels(nodeSelector, "scheduling.nodeSelector", errors);
-    validateTolerations(
-      tolerationList,
-      errors.gates.has("RuntimeClassTolerationsPath") ? "scheduling.tolerations" : "scheduling.tolerations.tolerations",
-      errors,
-    );
+    validateTolerations(tolerationList, "scheduling.tolerations", errors);
     const keys = (tolerationList ?? []).map(({ key, operator, value, effect }) => JSON.stringify([key, operator, value, effect]));
     for (const i of duplicateIndexes(keys)) errors.duplicate(`scheduling.tolerations[${i}]`, tolerationList![i]);
     if (r.overhead) validateOverhead(r.overhead.podFixed, "overhead", errors);

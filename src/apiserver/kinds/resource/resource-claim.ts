@@ -6,8 +6,11 @@ import { checkSelectors, selectorsOf } from "./selectors.ts";
 import { checkStatusAccess } from "./status-access.ts";
 
 export const resourceClaim: Strategy<resource.ResourceClaim> = {
-  // The spec is immutable, so selectors are checked only on create.
-  validate: ({ spec }, old) => (old ? [] : checkSelectors(selectorsOf(spec?.devices, "spec.devices"))),
+  validate({ spec }, old, subresource, _context, gates) {
+    // The spec is immutable, but until 1.35 an update is told of its selectors' errors too.
+    if (old && (subresource || gates.has("DeclarativeDeviceValidation"))) return [];
+    return checkSelectors(selectorsOf(spec?.devices, "spec.devices"), old && selectorsOf(old.spec.devices, "spec.devices"));
+  },
   validateInCluster: (claim, old, parts) =>
     old ? checkAdminAccessResults(claim, old, parts) : checkAdminAccessRequests(claim, claim.spec?.devices, parts),
   async authorizeStatusWrite({ object, old, context, verb, gates }, parts) {
