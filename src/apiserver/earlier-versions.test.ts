@@ -91,6 +91,12 @@ test.each<[text: string, versions: string, path: string, body: object]>([
   ],
   ["type must be 'Exempt'", "1.33", "/apis/flowcontrol.apiserver.k8s.io/v1/prioritylevelconfigurations", { spec: { type: "Exempt" } }],
   ["requests[1].name: Duplicate value", "1.34", CLAIMS, claim({ requests: [request, request] })],
+  [
+    "must evaluate to bool",
+    "1.34",
+    CLAIMS,
+    claim({ requests: [{ ...request, firstAvailable: [{ selectors: [{ cel: { expression: "1" } }] }] }] }),
+  ],
   ["must include a domain", "1.34", CLAIMS, claim({ constraints: [{ matchAttribute: "a" }] })],
   ["Required value: the name must not be empty", "1.34", CLAIMS, claim({ constraints: [{ matchAttribute: "a/" }] })],
   ["Required value: exactly one value", "1.34", SLICES, slice({ devices: [{ name: "a", attributes: { a: {} } }] })],

@@ -1,11 +1,14 @@
+import type { FeatureGates } from "../../../api/features/gates.ts";
 import type * as resource from "../../../api/gen/resource/v1.ts";
 import type { Strategy } from "../../registry/registry.ts";
 import { checkAdminAccessRequests } from "./admin-access.ts";
 import { checkSelectors, selectorsOf } from "./selectors.ts";
 
-const selectorFields = ({ spec }: resource.ResourceClaimTemplate) => selectorsOf(spec?.spec?.devices, "spec.spec.devices");
+const selectorFields = ({ spec }: resource.ResourceClaimTemplate, gates: FeatureGates) =>
+  selectorsOf(spec?.spec?.devices, "spec.spec.devices", gates);
 
 export const resourceClaimTemplate: Strategy<resource.ResourceClaimTemplate> = {
-  validate: (template, old) => checkSelectors(selectorFields(template), old && selectorFields(old)),
+  validate: (template, old, _subresource, _context, gates) =>
+    checkSelectors(selectorFields(template, gates), old && selectorFields(old, gates)),
   validateInCluster: (template, old, parts) => (old ? [] : checkAdminAccessRequests(template, template.spec?.spec?.devices, parts)),
 };

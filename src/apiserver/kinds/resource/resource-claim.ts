@@ -9,7 +9,7 @@ export const resourceClaim: Strategy<resource.ResourceClaim> = {
   validate({ spec }, old, subresource, _context, gates) {
     // The spec is immutable, but until 1.35 an update is told of its selectors' errors too.
     if (old && (subresource || gates.has("DeclarativeDeviceValidation"))) return [];
-    return checkSelectors(selectorsOf(spec?.devices, "spec.devices"), old && selectorsOf(old.spec.devices, "spec.devices"));
+    return checkSelectors(selectorsOf(spec?.devices, "spec.devices", gates), old && selectorsOf(old.spec.devices, "spec.devices", gates));
   },
   validateInCluster: (claim, old, parts) =>
     old ? checkAdminAccessResults(claim, old, parts) : checkAdminAccessRequests(claim, claim.spec?.devices, parts),

@@ -1,5 +1,7 @@
 // Validates CEL device selectors. CEL is loaded lazily.
+
 import { deepEqual } from "../../../api/equal.ts";
+import type { FeatureGates } from "../../../api/features/gates.ts";
 import type * as resource from "../../../api/gen/resource/v1.ts";
 import type { FieldError } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
@@ -31,10 +33,10 @@ async function compileAll(fields: SelectorFields): Promise<readonly FieldError[]
   return errors.list;
 }
 
-/** The selectors of a claim's requests. A request with both exactly and firstAvailable is invalid anyway. */
-export const selectorsOf = (claim: resource.DeviceClaim | undefined, field: string): SelectorFields =>
+/** The selectors of a claim's requests. A request with both exactly and firstAvailable is invalid anyway, and skipped from 1.35 on. */
+export const selectorsOf = (claim: resource.DeviceClaim | undefined, field: string, gates: FeatureGates): SelectorFields =>
   (claim?.requests ?? []).flatMap(({ exactly, firstAvailable = [] }, i) =>
-    exactly && firstAvailable.length > 0
+    exactly && firstAvailable.length > 0 && gates.has("DeclarativeDeviceValidation")
       ? []
       : [
           [exactly?.selectors, `${field}.requests[${i}].exactly.selectors`] as const,
