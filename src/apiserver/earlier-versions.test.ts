@@ -139,6 +139,12 @@ test.each<[text: string, versions: string, path: string, body: object]>([
     CRDS,
     definition("as", { type: "object", "x-kubernetes-embedded-resource": true, "x-kubernetes-preserve-unknown-fields": true, default: {} }),
   ],
+  [
+    "undeclared reference to 'isSemver'",
+    "1.33",
+    CRDS,
+    definition("as", { type: "string", "x-kubernetes-validations": [{ rule: "isSemver(self)" }] }),
+  ],
   ["unrecognized format", "1.34 1.35", CRDS, definition("as", { type: "string", format: "a" })],
   ["unrecognized format", "1.34", CRDS, definition("as", { type: "string", format: "k8s-short-name" })],
   [

@@ -113,11 +113,20 @@ const compileFailure = (source: string, issues: readonly Issue[]): CompileError 
   error: `compilation failed: ${formatIssues(source, issues)}`,
 });
 
+function functionsIn({ gates, isNew }: Environment): Functions {
+  if (gates && !gates.has("CELSemver")) {
+    const { semver: _, isSemver: __, ...others } = baseFunctions;
+    return others;
+  }
+  if (gates && !gates.has("CELIncludes")) return baseFunctions;
+  return isNew ? latestFunctions : storedFunctions;
+}
+
 /** Parses, checks and compiles an expression, or returns all errors in upstream's format. */
 export function compileExpression(source: string, environment: Environment): CompiledExpression | CompileError {
   const parsed = parse(source, environment.hasBind);
   if ("issues" in parsed) return compileFailure(source, parsed.issues);
-  const functions = environment.gates?.has("CELIncludes") === false ? baseFunctions : environment.isNew ? latestFunctions : storedFunctions;
+  const functions = functionsIn(environment);
   const declarations: Declarations = {
     variables: new Map(Object.entries(environment.variables)),
     types: (name) => (Object.hasOwn(builtinTypes, name) ? builtinTypes[name] : environment.types?.(name)),

@@ -18,6 +18,7 @@ export const versionChanges = {
     NoAppArmorAnnotations: "A pod's AppArmor profiles are not copied to annotations.",
     CronJobConditionDefault: "The status in a CronJob's podFailurePolicy has its default, as in a Job.",
     OptionalListKeys: "An applied element of a keyed list may omit some of its keys.",
+    CELSemver: "New CEL expressions can call semver and isSemver.",
   },
   "1.35": {
     GateDependencies: "A feature gate cannot be on while one that it depends on is off.",
