@@ -32,7 +32,8 @@ const goType = (value: unknown): string => {
   return typeof value === "number" ? (isInt64(value) ? "int64" : "float64") : goNames[typeof value]!;
 };
 const mismatch = (path: string, value: unknown, expected: string) => {
-  const shown = typeof value === "string" ? value : stringifyJson(value);
+  const isHuge = typeof value === "number" && Math.abs(value) >= 2 ** 63;
+  const shown = typeof value === "string" ? value : isHuge ? value.toExponential() : stringifyJson(value);
   return `.${pathSegments(path).join(".")} accessor error: ${shown} is of the type ${goType(value)}, expected ${expected}`;
 };
 
