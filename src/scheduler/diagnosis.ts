@@ -1,4 +1,5 @@
 // Explains why a pod is unschedulable, with upstream's messages (FitError).
+
 import {
   RESOURCE_PODS,
   VERDICT_ABSENT,
@@ -15,6 +16,7 @@ import type { PodInfo } from "./pod-info.ts";
 import type { TopologyRules } from "./topology.ts";
 import { MASK_AFFINITY, MASK_LIMITS, MASK_PORTS, MASK_TOPOLOGY, MASK_VOLUMES } from "./verdicts.ts";
 import type { VolumeLimitFilter } from "./volume-limits.ts";
+import { REASON_READ_WRITE_ONCE_POD } from "./volume-restrictions.ts";
 import type { PodVolumes } from "./volumes.ts";
 
 /** Supplies detailed rejection reasons. The scheduling kernel's verdict bits only record which filters rejected a node. */
@@ -58,6 +60,11 @@ export function firstRejection(info: PodInfo, nodeInfo: NodeInfo, cache: Cache, 
   return undefined;
 }
 
+const reasonIn = ({ profile }: PodInfo, reason: string): string =>
+  reason === REASON_READ_WRITE_ONCE_POD && !profile.gates.has("ReadWriteOncePodReason")
+    ? "node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode"
+    : reason;
+
 /** Yields the rejection of every plugin, in plugin order. */
 export function* rejections(
   info: PodInfo,
@@ -88,11 +95,13 @@ export function* rejections(
     yield {
       plugin: "NodeResourcesFit",
       reasons: insufficient.map((s) => s.reason),
-      resolvable: insufficient.every((s) => s.wanted <= s.allocatable),
+      resolvable: !info.profile.gates.has("OversizedPodUnresolvable") || insufficient.every((s) => s.wanted <= s.allocatable),
     };
   }
   const byTopology =
-    mask & MASK_TOPOLOGY ? Array.from(topology?.rejections(nodeInfo) ?? [], (found) => ({ ...found, reasons: [found.reason] })) : [];
+    mask & MASK_TOPOLOGY
+      ? Array.from(topology?.rejections(nodeInfo) ?? [], (found) => ({ ...found, reasons: [reasonIn(info, found.reason)] }))
+      : [];
   yield* byTopology.filter(({ plugin }) => plugin === "VolumeRestrictions");
   if (mask & MASK_LIMITS) yield { plugin: "NodeVolumeLimits", reasons: [limits?.(nodeInfo) ?? ""], resolvable: true };
   if (mask & MASK_VOLUMES) yield unresolvable("VolumeBinding", volumes?.rejection(nodeInfo.node!) ?? "");

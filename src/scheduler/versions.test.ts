@@ -1,4 +1,4 @@
-// Tests the scores that changed between Kubernetes versions.
+// Tests the scores and reasons that changed between Kubernetes versions.
 import { expect, test } from "bun:test";
 import { clusterWith, node, pod } from "./testing.ts";
 
@@ -22,4 +22,13 @@ test.each([
   await using c = await clusterWith({ kubernetesVersion }, holding("small", 2e8), holding("large", 2e9));
   await c.create(pod("p", { image: "example/small:1", spec: { volumes: [{ name: "v", image: { reference: "example/large:1" } }] } }));
   expect(await c.bound("p")).toBe(wanted);
+});
+
+test.each([
+  ["1.33", "No preemption victims found"],
+  ["1.34", "Preemption is not helpful"],
+] as const)("in %s, a pod that is larger than a node is told '%s'", async (kubernetesVersion, wanted) => {
+  await using c = await clusterWith({ kubernetesVersion }, node("a"));
+  await c.create(pod("p", { requests: { cpu: "1000" } }));
+  expect(JSON.stringify(await c.refused("p"))).toContain(wanted);
 });

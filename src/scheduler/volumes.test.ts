@@ -146,17 +146,17 @@ test("a volume is provisioned where its driver reports enough capacity", async (
   expect(await until("the pod to show where it will go", nominated)).toBe("b");
 });
 
-test("a claim of ReadWriteOncePod is for one pod at a time", async () => {
-  await using c = await cluster();
+test.each([
+  ["1.33", "node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode"],
+  ["1.35", "node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode already in-use by another pod"],
+] as const)("in %s, a claim of ReadWriteOncePod is for one pod at a time", async (version, reason) => {
+  await using c = await cluster(version);
   await c.claim("data", "", "1Gi", "ReadWriteOncePod");
   await c.volume("disk", "b");
   await c.pod("first", "data");
   expect(await c.nodeOf("first")).toBe("b");
   await c.pod("second", "data");
-  expect(await c.rejectionOf("second")).toStartWith(
-    "0/2 nodes are available: " +
-      "2 node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode already in-use by another pod.",
-  );
+  expect(await c.rejectionOf("second")).toStartWith(`0/2 nodes are available: 2 ${reason}.`);
   await c.remove("first");
   expect(await c.nodeOf("second")).toBe("b");
 });

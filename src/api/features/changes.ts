@@ -19,6 +19,8 @@ export const versionChanges = {
     CronJobConditionDefault: "The status in a CronJob's podFailurePolicy has its default, as in a Job.",
     OptionalListKeys: "An applied element of a keyed list may omit some of its keys.",
     CELSemver: "New CEL expressions can call semver and isSemver.",
+    OversizedPodUnresolvable: "Preemption skips a node whose allocatable resources are less than the pod's requests.",
+    ReadWriteOncePodReason: "The scheduler's reason for a ReadWriteOncePod claim in use is reworded.",
   },
   "1.35": {
     GateDependencies: "A feature gate cannot be on while one that it depends on is off.",
