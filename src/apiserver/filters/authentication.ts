@@ -18,26 +18,26 @@ export interface AuthenticationOptions {
 
 /** Finds the owner of the request's credentials, or answers 401. */
 export function withAuthentication(options: AuthenticationOptions, metrics: ApiMetrics): Filter {
-  async function authenticate(incoming: Incoming, { path, target }: RequestInfo): Promise<UserInfo> {
-    const { certificate, certificateError } = incoming;
-    const user = await options.authenticator.authenticate({
-      certificate,
-      certificateError,
-      authorization: incoming.header("authorization"),
-    });
+  /** Throws if the owner of valid credentials may not make this request. */
+  function admit(user: UserInfo, incoming: Incoming, { path, target }: RequestInfo): void {
+    const { certificate } = incoming;
     if (certificate) {
       metrics.observeClientCertificate(certificate);
       const resourceRead = isRead(incoming.method) ? target?.resource : undefined;
       incoming.subscribeToRevocation = options.revocation.check(user, certificate, resourceRead);
     }
     if (user === anonymous && !options.allowsAnonymous(path)) throw unauthorized();
-    return user;
   }
 
   return async (c, next) => {
     const { incoming } = c.env;
-    const vouchedFor = incoming.preauthenticatedUser ?? options.frontProxy?.authenticate(incoming);
-    c.set("authenticatedUser", vouchedFor ?? (await authenticate(incoming, c.get("requestInfo"))));
+    let user = incoming.preauthenticatedUser ?? options.frontProxy?.authenticate(incoming);
+    if (!user) {
+      const { certificate, certificateError } = incoming;
+      user = await options.authenticator.authenticate({ certificate, certificateError, authorization: incoming.header("authorization") });
+      admit(user, incoming, c.get("requestInfo"));
+    }
+    c.set("authenticatedUser", user);
     await next();
   };
 }
