@@ -49,6 +49,7 @@ export interface EtcdClientOptions {
 }
 
 export class EtcdClient implements StoreClient {
+  readonly isRemote = true;
   readonly #endpoints: Endpoints;
   readonly #timeout: number;
   readonly #watches: WatchMux;

@@ -143,6 +143,8 @@ export interface StoreMember {
 }
 
 export interface StoreClient {
+  /** Whether each call is a round trip over a connection, which is worth sharing. */
+  readonly isRemote?: boolean;
   range(key: Uint8Array, options?: RangeOptions): Promise<RangeResult>;
   /** Runs a transaction, and resolves once its writes are durable. */
   txn(compare: Compare[], success: Op[], failure?: Op[]): Promise<TxnResult>;

@@ -174,3 +174,19 @@ test("a cache that does not catch up requests progress, then times out", async (
   await read.catch(() => {});
   expect(pair.asked).toBe(1);
 });
+
+test("reads that begin in one turn of the event loop ask a remote store once, after all have begun", async () => {
+  let calls = 0;
+  const range = async (): Promise<RangeResult> => {
+    calls++;
+    return { revision: 0, kvs: [], count: 0, more: false };
+  };
+  const reader = new ConsistentReader({ range, requestProgress() {}, hasImmediateProgress: true, isRemote: true }, { key: first });
+  const early = reader.isFresh();
+  for (let tick = 0; tick < 10; tick++) await Promise.resolve();
+  expect(calls).toBe(0);
+  expect(await Promise.all([early, reader.isFresh()])).toEqual([true, true]);
+  expect(calls).toBe(1);
+  await reader.isFresh();
+  expect(calls).toBe(2);
+});

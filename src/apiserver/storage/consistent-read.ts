@@ -1,6 +1,7 @@
 // Consistent reads from the cache: a read waits until the cache has every write that was acknowledged before it began.
 import type { RangeOptions, RangeResult } from "../../client/etcd.ts";
 import { Buffer } from "../../platform/buffer.ts";
+import { nextTurn } from "../../platform/time/timers.ts";
 import { CoalescedTask } from "./coalesced-task.ts";
 import { tooLargeResourceVersion } from "./errors.ts";
 
@@ -17,6 +18,8 @@ export interface ConsistentReadBackend {
   requestProgress(): void;
   /** Whether the store answers progress requests immediately. */
   readonly hasImmediateProgress: boolean;
+  /** Whether a read is a round trip over a connection. */
+  readonly isRemote?: boolean | undefined;
 }
 
 /** A key range, and the number of its keys in the cache. */
@@ -109,9 +112,12 @@ export class ConsistentReader {
     return this.#revision >= (await this.#storeRevision());
   }
 
-  /** Reads etcd's current revision. Calls in the same tick share one read, which is safe because the read starts after all of them. */
+  /**
+   * Reads etcd's current revision. Calls in the same tick share one read, which is safe because the read starts after all of them.
+   * A remote store is asked once for all connections that are readable, since its socket is written only after them anyway.
+   */
   #storeRevision(): Promise<number> {
-    this.#pendingRevisionRead ??= Promise.resolve().then(async () => {
+    this.#pendingRevisionRead ??= (this.#backend.isRemote ? nextTurn() : Promise.resolve()).then(async () => {
       this.#pendingRevisionRead = undefined;
       return (await this.#backend.range(this.#cachedRange.key, { limit: 1, keysOnly: true })).revision;
     });

@@ -92,6 +92,7 @@ export class Storage {
         get hasImmediateProgress() {
           return watch()?.hasImmediateProgress ?? true;
         },
+        isRemote: this.client.isRemote,
       },
       { key: Buffer.from(this.#prefix) },
     );
