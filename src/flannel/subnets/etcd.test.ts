@@ -244,7 +244,7 @@ test("the last leases stay in effect while etcd is down, and an expired own leas
 });
 
 test("leases are relisted after etcd is restored from a backup, although the watch shows nothing", async () => {
-  let current = store;
+  let current: StoreClient = store;
   const client = new Proxy<StoreClient>(store, {
     get: (_, name: keyof StoreClient) => (name === "watch" ? store.watch.bind(store) : (current[name] as () => unknown).bind(current)),
   });
