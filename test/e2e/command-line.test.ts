@@ -31,7 +31,7 @@ describe.skipIf(lacks(...containers))("with two named clusters", () => {
       });
     expect(await host.run(["env", "KUBUN_KUBERNETES_VERSION=old", "kubun", "up", "--name=new"])).toMatchObject({
       code: 2,
-      stderr: expect.stringContaining("KUBUN_KUBERNETES_VERSION=old: must be one of 1.35"),
+      stderr: expect.stringContaining("KUBUN_KUBERNETES_VERSION=old: must be one of 1.33"),
     });
   });
 
