@@ -45,11 +45,11 @@ export function kubun(component: string, flags: Record<string, string | number |
   return [...program, component, ...given];
 }
 
-/** Short enough that the next one leads soon after a kill, long enough for a busy machine. */
+/** A leader exits if a busy machine keeps it from renewing for this long. After a kill, the next one leads well before a wait ends. */
 const leader = {
   "leader-elect": true,
-  "leader-elect-lease-duration": "6s",
-  "leader-elect-renew-deadline": "5s",
+  "leader-elect-lease-duration": "30s",
+  "leader-elect-renew-deadline": "25s",
   "leader-elect-retry-period": "500ms",
 };
 
