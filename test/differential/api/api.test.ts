@@ -6,7 +6,7 @@ import { parseKubernetesVersion } from "../../../src/api/version.ts";
 import { apiContract } from "../../../src/apiserver/testing/contract.ts";
 import { exhaustive, lacks } from "../../../src/testing/needs.ts";
 import { seed, seeded } from "../../../src/testing/seed.ts";
-import { until } from "../../../src/testing/until.ts";
+import { eventually, until } from "../../../src/testing/until.ts";
 import { cases, upstreamBefore, upstreamProgram, upstreamSince } from "../setup.ts";
 import { isAcceptedInSchema } from "./accepted.ts";
 import { combinations } from "./combinations.ts";
@@ -68,8 +68,11 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kub
   // Later releases have APIs and alpha fields that kubun lacks.
   test.skipIf(lacks(upstreamBefore("1.35")))("have the same discovery, OpenAPI schemas and feature gates", async () => {
     for (const { of } of inventories.filter(({ ignoresExtras }) => !ignoresExtras)) {
-      const [a, b] = [new Set(await of(servers.both[0])), new Set(await of(servers.both[1]))];
-      expect([...a.symmetricDifference(b)].filter((line) => !isAcceptedInSchema(line))).toEqual([]);
+      // Upstream publishes a custom resource's schema some time after it lists the resource.
+      await eventually(async () => {
+        const [a, b] = [new Set(await of(servers.both[0])), new Set(await of(servers.both[1]))];
+        expect([...a.symmetricDifference(b)].filter((line) => !isAcceptedInSchema(line))).toEqual([]);
+      });
     }
   });
 
