@@ -3,6 +3,7 @@ import { type Fields, type Shape, validateShape } from "../../../api/config/shap
 import { parseTree } from "../../../api/config/syntax-tree.ts";
 import { isObject } from "../../../api/equal.ts";
 import { FieldError } from "./field-error.ts";
+import { relaxYaml } from "./relax-yaml.ts";
 import { KIND_API_VERSION, type KindConfig } from "./types.ts";
 
 const patches: Fields = {
@@ -59,8 +60,9 @@ function coerceScalars(value: unknown, shape: Shape = "any"): unknown {
 
 /** @throws Error that names the line or the field */
 export function parseKindConfig(text: string): KindConfig {
-  const { document, error } = parseTree(text, "strings");
-  if (error) throw new FieldError(`line ${error.line}`, error.message);
+  const { document, error } = parseTree(relaxYaml(text), "strings");
+  // kind reads only the first document, so a second one is no error.
+  if (error && document.errors.length > 0) throw new FieldError(`line ${error.line}`, error.message);
   const { apiVersion = "", kind = "", ...fields } = document.toJS() ?? {};
   if (apiVersion !== KIND_API_VERSION) throw new FieldError("apiVersion", `must be ${KIND_API_VERSION}, not ${JSON.stringify(apiVersion)}`);
   if (kind !== "Cluster") throw new FieldError("kind", `must be Cluster, not ${JSON.stringify(kind)}`);
