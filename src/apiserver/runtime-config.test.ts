@@ -1,7 +1,7 @@
 // The effect of --runtime-config on API clients.
 
 import { expect, test } from "bun:test";
-import { defaultGates, FeatureGates } from "../api/features/gates.ts";
+import { defaultGates, FeatureGates, gatesOf } from "../api/features/gates.ts";
 import { resourceKinds } from "../api/kinds/mod.ts";
 import { MemoryStore } from "../store/memory.ts";
 import { startApiServer } from "../testing/api-server.ts";
@@ -65,4 +65,11 @@ test.skipIf(lacks("kubectl"))("a disabled API is neither served nor in discovery
   }
   await using s = await startApiServer({ store });
   expect((await s.call("GET", `${budgets}/kept`)).code).toBe(200);
+});
+
+test("turning off an API that only a later Kubernetes version has causes no warning", () => {
+  const config = runtimeConfig.parse("metrics.k8s.io/v1=false,missing.k8s.io/v1=false");
+  expect(runtimeConfigWarnings(config, resourceKinds, gatesOf({ kubernetesVersion: "1.36" }))).toEqual([
+    expect.stringContaining("missing.k8s.io/v1=false is ignored"),
+  ]);
 });

@@ -61,6 +61,8 @@ export function runtimeConfigWarnings(config: RuntimeConfig, kinds: readonly Kin
   return Object.entries(config).flatMap(([key, isOn]) => {
     if (stages.has(key)) return [];
     const matching = kindsOfKey(key, kinds, gates);
+    // Turning off an API of another Kubernetes version is no mistake: it stays off after an upgrade.
+    if (!isOn && kinds.some((kind) => keysOf(kind).includes(key))) return [];
     if (matching.length === 0) return [`--runtime-config ${key}=${isOn} is ignored: this server has no such version or resource`];
     return isOn && !matching.some((kind) => isAvailable(kind, gates))
       ? [`--runtime-config ${key}=true needs --feature-gates ${matching[0]!.gate}=true`]
