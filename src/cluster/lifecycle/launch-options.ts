@@ -1,6 +1,6 @@
 import { selfCommand } from "../../platform/program.ts";
 import type { SpecValues } from "../model/spec.ts";
-import { encodeValues } from "../model/spec-values.ts";
+import { decodeValues, encodeValues } from "../model/spec-values.ts";
 import type { Owner } from "../model/user.ts";
 /** How a command runs the main process. None of it is part of the spec. */
 export interface LaunchOptions {
@@ -12,11 +12,26 @@ export interface LaunchOptions {
   owner?: Owner | undefined;
 }
 
+/** Linux limits one argument to 128 KiB, and shell quoting may add to it. Thousands of port mappings are larger. */
+const MAX_PLAIN_REQUEST = 16_384;
+
+/** Loaded only when needed, because every `up` imports this file. */
+const zlib = () => process.getBuiltinModule("node:zlib");
+
+function encodeRequest(request: SpecValues): string {
+  const text = encodeValues(request);
+  return text.length > MAX_PLAIN_REQUEST ? zlib().deflateSync(text).toString("base64") : text;
+}
+
+/** Reads the value of --request. */
+export const decodeRequest = (text: string): SpecValues =>
+  decodeValues(text.startsWith("[") ? text : zlib().inflateSync(Buffer.from(text, "base64")).toString());
+
 /** Builds the `kubun up` command line for this request, to be run in another process. */
 export function upCommand(dataDir: string, request: SpecValues, { detach, verbosity, kubeconfig, owner }: LaunchOptions): string[] {
   const flags = {
     "data-dir": dataDir,
-    request: encodeValues(request),
+    request: encodeRequest(request),
     detach,
     v: verbosity,
     kubeconfig,

@@ -2,11 +2,11 @@
 
 import { resolve } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
+import { decodeRequest } from "../../cluster/lifecycle/launch-options.ts";
 import { environmentVersion } from "../../cluster/model/default-version.ts";
 import type { SpecValues } from "../../cluster/model/spec.ts";
 import { fieldPlaceholder, settingRows } from "../../cluster/model/spec.ts";
 import { SpecError } from "../../cluster/model/spec-error.ts";
-import { decodeValues } from "../../cluster/model/spec-values.ts";
 import { absolutePath } from "../../cluster/model/stored-path.ts";
 import { mapSpecPaths } from "../../cluster/spec/files.ts";
 import type { FlagSource } from "../model/flag-file.ts";
@@ -36,7 +36,7 @@ export function withEnvironmentVersion(request: SpecValues): SpecValues {
 /** Runs `work` with the settings from --config, overridden by flags. An error about a field of the file is given its line number. */
 export async function withSpecValues<T>(flagSource: FlagSource, work: (request: SpecValues) => Promise<T>, cwd = "."): Promise<T> {
   const { config, request } = flagSource.values as { config?: string; request?: string };
-  const flags = { ...(request && decodeValues(request)), ...(await specValuesFromFlags(flagSource, cwd)) };
+  const flags = { ...(request && decodeRequest(request)), ...(await specValuesFromFlags(flagSource, cwd)) };
   if (!config) return work(flags);
   const { values, sourceLocations } = await (await import("./spec-file.ts")).readSpecFile(
     cwd === "." ? config : resolve(cwd, config),
