@@ -46,23 +46,24 @@ async function runSteps(start: StartupContext): Promise<StatusSources> {
   await revokeControlPlaneTokens(start, addons);
   await prepareNodes(start, machine, plane, addons.runSetupTask);
   const firstNodeStarted = Promise.all([startFirstNode(start, machine, plane), startAddons("onApiServerReady", addons)]);
-  // Nodes that are not isolated share the machine's mounts, so worker nodes must wait until the first node has set up the mounts.
-  if (!start.cluster.isolateNodes) await firstNodeStarted;
+  // Worker nodes must wait until the first node has set up the mounts that they share.
+  if (machine.nodeHosts.sharesMounts) await firstNodeStarted;
   const [[node], workers] = await Promise.all([firstNodeStarted, startWorkerNodes(start, machine, plane)]);
   await addons.runSetupTask("secrets-encryption", () => rewriteSecrets(addons.api, start.dir));
-  await startAddons("onNodesReady", addons);
+  await Promise.all([startAddons("onNodesReady", addons), machine.furnishNodes?.(addons)]);
   if (start.previous.pid !== undefined) await terminateLeftovers(start.dir);
-  await finishStart(start, plane.server, {
+  await finishStart(start, plane.clientServer, {
     runtimeEndpoint: runtimeEndpointOf(start),
     hostCidr: machine.hosts?.cidr ?? start.cluster.hostCidr,
   });
+  await startAddons("onStarted", addons);
   await startMembership(start, plane);
   await startRotationParticipant(start, plane);
   return {
     dir: start.dir,
     cluster: start.cluster,
     certificates: start.renewal.certificates,
-    server: plane.server,
+    server: plane.clientServer,
     api: addons.api,
     controlPlane: start.statusComponents,
     firewall: await machine.firewallOpened,

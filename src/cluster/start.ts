@@ -27,8 +27,9 @@ import type { StartPlan } from "./steps/start.ts";
 const log = logger("kubun");
 
 /** Whether containers or processes of an earlier start may still run, as after a crash or during an upgrade. */
-const mayHaveRunningProcesses = ({ id, pid, controlPlanes = 1 }: ClusterFile): boolean =>
-  pid !== undefined && (controlPlanes > 1 || existsSync(procFile(`net/ipv4/conf/${bridgeName(id)}`)));
+const mayHaveRunningProcesses = ({ id, pid, firstNodeIp, controlPlanes = 1 }: ClusterFile): boolean =>
+  // A first node with an address of its own gets its pod bridge only with its first pod.
+  pid !== undefined && (controlPlanes > 1 || firstNodeIp !== undefined || existsSync(procFile(`net/ipv4/conf/${bridgeName(id)}`)));
 
 function tryLockRunDir(dir: DataDir, cluster: ClusterFile): FileLock | undefined {
   try {

@@ -7,11 +7,9 @@ import { type Certificate, Renewal } from "../cluster/certificates/renewal.ts";
 import { SERVERS_FILE, ServerList } from "../cluster/control-plane/machines/server-list.ts";
 import { ClusterConnection } from "../cluster/join/connection.ts";
 import { NodeIdentity } from "../cluster/join/identity.ts";
-import { roleOf } from "../cluster/model/cluster-file.ts";
 import { nodeName } from "../cluster/model/node-layout.ts";
+import { hostOf } from "../cluster/node/choose-host.ts";
 import { issuedCredentials } from "../cluster/node/credentials.ts";
-import { firstHost, namespaceHost } from "../cluster/node/host.ts";
-import { machineHost } from "../cluster/node/machine-host.ts";
 import { type RunningNode, startNode } from "../cluster/node/node.ts";
 import { type NodeProcessFile, nodeFile, processDir } from "../cluster/node/process-file.ts";
 import { restartRequested } from "../cluster/processes/restart.ts";
@@ -39,9 +37,7 @@ async function startFirst(
   };
   const credentials = issuedCredentials(node, watchCertificate, servers.pool);
   servers.watchRecords(credentials.agent);
-  const host =
-    roleOf(cluster) === "control-plane" ? await machineHost(dir, cluster, file.ip) : firstHost(dir, cluster, file.hostNetworks ?? []);
-  return startNode(credentials, host, file.settings, progress);
+  return startNode(credentials, await hostOf(dir, cluster, 0, file), file.settings, progress);
 }
 
 /** Starts an additional node, which joins as another machine would. */
@@ -50,7 +46,7 @@ async function startWorker(
   file: NodeProcessFile,
   cleanup: AsyncDisposableStack,
 ): Promise<RunningNode> {
-  const host = namespaceHost(dir, cluster, index, file.ip);
+  const host = await hostOf(dir, cluster, index, file);
   const connection = new ClusterConnection(cleanup.use(new ServerPool({ servers: [file.server] })), read(dir.file("pki/ca.crt")));
   const identity = new NodeIdentity({ connection, nodeName: nodeName(cluster, index), address: file.ip, dir: host.dir, token: file.token });
   cleanup.defer(() => identity.stop());

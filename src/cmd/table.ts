@@ -435,6 +435,12 @@ export const commandGroups: readonly Group[] = [
         load: async () => (await import("./forward-ports.ts")).default,
       },
       {
+        name: "stop-pods",
+        needsBun: true,
+        summary: "Stops the pods of an isolated node (used by down)",
+        load: async () => (await import("./stop-pods.ts")).default,
+      },
+      {
         name: "kubeadm",
         needsBun: true,
         summary: "Stands in for kubeadm in the node image (used by kind)",

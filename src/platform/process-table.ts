@@ -29,6 +29,12 @@ export function parentPidOf(pid: number): number | undefined {
   return parent === undefined ? undefined : Number(parent);
 }
 
+/** The PID by which a process knows itself. It differs from `pid` if the process is in a PID namespace below this one. */
+export function ownPidOf(pid: number): number {
+  const innermost = isLinux ? /^NSpid:.*\s(\d+)$/m.exec(procFile(pid, "status") ?? "")?.[1] : undefined;
+  return Number(innermost ?? pid);
+}
+
 /** A process's command line. Undefined if the process is gone. */
 export const commandLineOf = (pid: number): string[] | undefined =>
   isLinux ? procFile(pid, "cmdline")?.split("\0") : darwin.argsAndEnvOf(pid)?.args;

@@ -22,20 +22,28 @@ import { checkMountResponsive } from "../platform/linux/remote-mounts.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { removeTree } from "../platform/remove-tree.ts";
 import { isOnNode, isProvisionedUnder, quotaProjectId, shouldProvision, unsupportedReason, volumeFor } from "./core.ts";
-import { localVolumes, type VolumeType } from "./volume-types.ts";
+import { localPathVolumes, localVolumes, type VolumeType } from "./volume-types.ts";
 
 export { PROVISIONER } from "./settings.ts";
-export { LOCAL_PATH_ROOT, localPathVolumes } from "./volume-types.ts";
+export { LOCAL_PATH_ROOT } from "./volume-types.ts";
 
 export interface ProvisionerOptions {
   transport: ApiTransport;
   nodeName: string;
   /** The parent directory of the volumes. */
   root: string;
-  /** Default: local volumes. */
-  type?: VolumeType;
+  /** If set, it also stands in for kind's local-path-provisioner, with this parent directory. */
+  localPathRoot?: string | undefined;
   log?: Logger;
 }
+
+/** The volumes of one type, and their parent directory. */
+interface Pool {
+  type: VolumeType;
+  root: string;
+}
+
+const pathIn = ({ type, root }: Pool, name: string, claim?: core.ObjectReference): string => join(root, type.directoryName(name, claim));
 
 const PATH_ANNOTATION = "kubun.dev/path";
 const CLAIM_KEY_PREFIX = "claim ";
@@ -44,7 +52,7 @@ const VOLUME_KEY_PREFIX = "volume ";
 export class Provisioner implements Component {
   readonly name = "kubun-provisioner";
   readonly #options: ProvisionerOptions;
-  readonly #type: VolumeType;
+  readonly #pools: readonly Pool[];
   readonly #log: Logger;
   readonly #informers: InformerFactory;
   readonly #events: EventRecorder;
@@ -55,7 +63,8 @@ export class Provisioner implements Component {
 
   constructor(options: ProvisionerOptions) {
     this.#options = options;
-    this.#type = options.type ?? localVolumes;
+    const { root, localPathRoot } = options;
+    this.#pools = [{ type: localVolumes, root }, ...(localPathRoot ? [{ type: localPathVolumes, root: localPathRoot }] : [])];
     this.#log = options.log ?? logger("kubun-provisioner");
     this.#informers = new InformerFactory(options.transport, { log: this.#log });
     this.#events = new EventRecorder(options.transport, { component: this.name, host: options.nodeName });
@@ -64,7 +73,7 @@ export class Provisioner implements Component {
 
   async start(): Promise<void> {
     // Volumes are world-writable, and earlier versions left their parent accessible.
-    if (this.#type.ownsRoot && existsSync(this.#options.root)) makePrivateDirectory(this.#options.root);
+    if (existsSync(this.#options.root)) makePrivateDirectory(this.#options.root);
     const claims = this.#informers.for(persistentVolumeClaims);
     const volumes = this.#informers.for(persistentVolumes);
     const enqueueClaim = (claim: core.PersistentVolumeClaim) => this.#queue.add(CLAIM_KEY_PREFIX + keyOf(claim));
@@ -89,43 +98,42 @@ export class Provisioner implements Component {
     await this.#events.stop();
   }
 
-  readonly #pathOf = (name: string, claim?: core.ObjectReference): string =>
-    join(this.#options.root, this.#type.directoryName(name, claim));
-
   async #reconcile(key: string): Promise<void> {
     if (key.startsWith(VOLUME_KEY_PREFIX)) {
       const volume = this.#informers.for(persistentVolumes).lister.get(key.slice(VOLUME_KEY_PREFIX.length));
-      if (!volume || !(await this.#isOwn(volume))) return;
-      await (shouldDelete(volume) ? this.#delete(volume) : this.#annotatePath(volume));
+      const pool = volume && (await this.#poolOf(volume));
+      if (pool) await (shouldDelete(volume) ? this.#delete(pool, volume) : this.#annotatePath(pool, volume));
       return;
     }
     const claim = this.#informers.for(persistentVolumeClaims).lister.get(key.slice(CLAIM_KEY_PREFIX.length));
     if (!claim) return;
-    if (shouldProvision(claim, this.#options.nodeName, this.#type)) await this.#provision(claim);
-    else await this.#expand(claim);
+    const pool = this.#pools.find(({ type }) => shouldProvision(claim, this.#options.nodeName, type));
+    await (pool ? this.#provision(pool, claim) : this.#expand(claim));
   }
 
-  async #isOwn(volume: core.PersistentVolume): Promise<boolean> {
-    const { transport, nodeName, root } = this.#options;
-    if (!isProvisionedUnder(volume, root, this.#type)) return false;
+  /** Undefined if this provisioner did not create the volume. */
+  async #poolOf(volume: core.PersistentVolume): Promise<Pool | undefined> {
+    const { transport, nodeName } = this.#options;
+    const pool = this.#pools.find(({ root, type }) => isProvisionedUnder(volume, root, type));
+    if (!pool) return undefined;
     this.#node ??= await transport.get<core.Node>({ ...nodes, name: nodeName });
-    return isOnNode(volume, this.#node);
+    return isOnNode(volume, this.#node) ? pool : undefined;
   }
 
   /** Annotates the PV with its real path after the data directory has moved. */
-  async #annotatePath({ metadata, spec }: core.PersistentVolume): Promise<void> {
-    const path = this.#pathOf(metadata.name!, spec.claimRef);
+  async #annotatePath(pool: Pool, { metadata, spec }: core.PersistentVolume): Promise<void> {
+    const path = pathIn(pool, metadata.name!, spec.claimRef);
     if ((metadata.annotations?.[PATH_ANNOTATION] ?? (spec.local ?? spec.hostPath)?.path) === path) return;
     const patch = { metadata: { annotations: { [PATH_ANNOTATION]: path } } };
     await this.#options.transport.patch({ ...persistentVolumes, name: metadata.name! }, "merge", patch).catch(ignoreMissing);
   }
 
-  async #provision(claim: core.PersistentVolumeClaim): Promise<void> {
+  async #provision(pool: Pool, claim: core.PersistentVolumeClaim): Promise<void> {
     const { transport, nodeName } = this.#options;
     const ref = referenceTo(claim, persistentVolumeClaims);
     const name = storageClassOf(claim);
     const storageClass = await transport.get<storage.StorageClass>({ ...storageClasses, name });
-    const unsupported = unsupportedReason(claim, storageClass, this.#type);
+    const unsupported = unsupportedReason(claim, storageClass, pool.type);
     if (unsupported !== undefined) {
       this.#events.event(
         ref,
@@ -136,14 +144,14 @@ export class Provisioner implements Component {
       return;
     }
     const node = await transport.get<core.Node>({ ...nodes, name: nodeName });
-    const path = this.#pathOf(volumeName(claim), ref);
-    if (this.#type.ownsRoot) makePrivateDirectory(this.#options.root);
+    const path = pathIn(pool, volumeName(claim), ref);
+    if (pool.type.ownsRoot) makePrivateDirectory(pool.root);
     await mkdir(path, { recursive: true, mode: 0o755 });
     // The pod may run as any user.
     await chmod(path, 0o777);
-    const noQuotaReason = this.#setQuota(volumeName(claim), claim.spec.resources?.requests?.storage ?? "0");
+    const noQuotaReason = this.#setQuota(pool, volumeName(claim), claim.spec.resources?.requests?.storage ?? "0");
     try {
-      await transport.create(persistentVolumes, volumeFor(claim, storageClass, node, path, this.#type));
+      await transport.create(persistentVolumes, volumeFor(claim, storageClass, node, path, pool.type));
     } catch (error) {
       if (isAlreadyExists(error)) return;
       throw error;
@@ -154,10 +162,10 @@ export class Provisioner implements Component {
   }
 
   /** Sets the volume's disk quota. Returns the reason if that is not possible. */
-  #setQuota(volume: string, size: string): string | undefined {
-    if (!this.#type.ownsRoot) return undefined;
+  #setQuota(pool: Pool, volume: string, size: string): string | undefined {
+    if (!pool.type.ownsRoot) return undefined;
     try {
-      return setDirectoryQuota(this.#pathOf(volume), quotaProjectId(volume), toBytes(size));
+      return setDirectoryQuota(pathIn(pool, volume), quotaProjectId(volume), toBytes(size));
     } catch (error) {
       this.#log.warn("Failed to set the volume's disk quota", { volume, err: error });
       return error instanceof Error ? error.message : String(error);
@@ -165,15 +173,15 @@ export class Provisioner implements Component {
   }
 
   /** Deletes the data before the PV, so that the deletion is retried after a crash. */
-  async #delete(volume: core.PersistentVolume): Promise<void> {
+  async #delete(pool: Pool, volume: core.PersistentVolume): Promise<void> {
     const { transport } = this.#options;
     const name = volume.metadata.name!;
     // Check the live PV, because deleting data on a stale cache cannot be undone.
     const live = await transport.get<core.PersistentVolume>({ ...persistentVolumes, name }).catch(ignoreMissing);
     if (!live || live.metadata.uid !== volume.metadata.uid || !shouldDelete(live)) return;
-    const path = this.#pathOf(name, volume.spec.claimRef);
+    const path = pathIn(pool, name, volume.spec.claimRef);
     await checkMountResponsive(path);
-    if (existsSync(path)) this.#setQuota(name, "0");
+    if (existsSync(path)) this.#setQuota(pool, name, "0");
     await removeTree(path);
     await transport.delete({ ...persistentVolumes, name }, { preconditions: { uid: live.metadata.uid } }).catch(ignoreMissing);
     this.#log.info("Deleted volume", { volume: name });
@@ -182,10 +190,12 @@ export class Provisioner implements Component {
   /** Raises the quota of an expanded PVC, then updates the PV and the PVC's status. */
   async #expand(claim: core.PersistentVolumeClaim): Promise<void> {
     const volume = this.#informers.for(persistentVolumes).lister.get(claim.spec.volumeName ?? "");
-    if (!volume || claim.status?.phase !== "Bound" || !(await this.#isOwn(volume))) return;
+    if (!volume || claim.status?.phase !== "Bound") return;
+    const pool = await this.#poolOf(volume);
+    if (!pool) return;
     const { transport } = this.#options;
     const size = expandedSize(claim, volume);
-    if (size !== undefined) this.#setQuota(volume.metadata.name!, size);
+    if (size !== undefined) this.#setQuota(pool, volume.metadata.name!, size);
     const patch = (storage: string) => ({ capacity: { storage } });
     if (size !== undefined) await transport.patch({ ...persistentVolumes, name: volume.metadata.name! }, "merge", { spec: patch(size) });
     const capacity = size ?? volume.spec.capacity?.storage ?? "0";

@@ -45,10 +45,8 @@ export interface EmbeddedRuntimeOptions extends layout.RuntimePaths {
   installedPlugins?: InstalledPluginsOptions;
   /** Translates the paths in CDI specs to host paths. */
   hostPathOf?: HostPathOf;
-  /** The path at which the host's root file system is visible, if this node runs with a separate root directory. */
-  machineRoot?: string | undefined;
   /** Where the node finds layers that it need not download. */
-  sharing?: Omit<SharingOptions, "machineRoot">;
+  sharing?: SharingOptions;
   /** The default parent cgroup of pods. */
   cgroupParent: string;
   /** Path of runc or crun; found on PATH if absent. */
@@ -128,7 +126,7 @@ export class EmbeddedRuntime implements Component {
     const o = this.#options;
     const log = logger("cri-runtime");
     const events = new EventStream();
-    const images = new ImageStore(layout.images(o), { ...o.sharing, machineRoot: o.machineRoot });
+    const images = new ImageStore(layout.images(o), o.sharing);
     const sandboxes = new Sandboxes({ ...o, oci, events, log });
     const containers = new Containers({ ...o, oci, images, sandboxes, events, log });
     const streaming = new StreamingServer(log);
@@ -136,7 +134,7 @@ export class EmbeddedRuntime implements Component {
     plugins?.start();
     await sandboxes.adopt();
     await containers.adopt();
-    await ensureBunImage(images, containers.layersInUse(), o.machineRoot);
+    await ensureBunImage(images, containers.layersInUse());
     const puller = async () => {
       const { Puller } = await import("./images/registry.ts");
       return new Puller(images);
@@ -163,7 +161,7 @@ export class EmbeddedRuntime implements Component {
             return thePuller;
           },
         }),
-        importService(images, o.machineRoot),
+        importService(images),
       ],
       // Matches the kubelet's size limit for CRI messages.
       maxReceiveSize: 16 << 20,

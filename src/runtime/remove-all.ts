@@ -17,7 +17,6 @@ import { loadConfig } from "./cni/config.ts";
 import { removeAllHostPorts } from "./cni/hostport.ts";
 import { delNetwork } from "./cni/invoke.ts";
 import { conmonPidFile } from "./container/conmon.ts";
-import { resolveInside } from "./images/layer.ts";
 import { errorMessage } from "./model/errors.ts";
 import * as layout from "./model/layout.ts";
 import { profileName, removeProfile } from "./oci/apparmor.ts";
@@ -33,8 +32,6 @@ export interface RemoveAllOptions extends layout.RuntimePaths {
   cgroupParent?: string;
   /** Plugins that run in this process. */
   cniPrograms?: InProcessCniPlugins | undefined;
-  /** The root directory of an isolated node, which this process is outside of. */
-  nodeRoot?: string | undefined;
 }
 
 const log = logger("cri-runtime");
@@ -98,22 +95,21 @@ const HOST_LOCAL_DIR = "/var/lib/cni/networks";
 const IPAM_METADATA_FILE = /^(lock|last_reserved_ip\.\d+)$/;
 
 /** Releases the host-local IPs of our sandboxes, identified by each file's first line. Other runtimes may share the network. */
-function freeAddresses(confDir: string | undefined, sandboxes: ReadonlySet<string>, nodeRoot: string | undefined): void {
+function freeAddresses(confDir: string | undefined, sandboxes: ReadonlySet<string>): void {
   if (confDir === undefined || !existsSync(confDir)) return;
-  const locate = (path: string): string => (nodeRoot === undefined ? path : resolveInside(nodeRoot, path));
   try {
     const config = loadConfig(confDir);
     for (const { ipam } of config.plugins) {
       if (ipam?.type !== "host-local") continue;
       const dataDir = ipam.dataDir ?? HOST_LOCAL_DIR;
-      const dir = locate(join(dataDir, config.name));
+      const dir = join(dataDir, config.name);
       const files = entries(dir).filter((name) => !IPAM_METADATA_FILE.test(name));
       const ours = files.filter((name) => sandboxes.has((readText(join(dir, name)) ?? "").split(/\r?\n/)[0]!.trim()));
       for (const name of ours) rmSync(join(dir, name), { force: true });
       if (ours.length < files.length || !existsSync(dir)) continue;
       for (const name of entries(dir)) rmSync(join(dir, name), { force: true });
       rmdirSync(dir);
-      if (ipam.dataDir === undefined) for (const directory of [dataDir, dirname(dataDir)]) removeDirIfEmpty(locate(directory));
+      if (ipam.dataDir === undefined) for (const directory of [dataDir, dirname(dataDir)]) removeDirIfEmpty(directory);
     }
   } catch (error) {
     log.warn("Failed to release pod IP addresses", { err: errorMessage(error) });
@@ -142,13 +138,12 @@ export async function removeAll(unresolved: RemoveAllOptions): Promise<void> {
   await killAfter(conmons, CONMON_EXIT_TIMEOUT);
   for (const id of [...entries(layout.containers(options)), ...entries(layout.sandboxes(options))]) removeExposedRoot(id);
   const sandboxes = new Set([...entries(layout.sandboxes(options)), ...entries(join(options.runDir, "ns"))]);
-  // An isolated node's plugins would change this machine's files. Their links and rules disappear with the node's network namespace.
-  if (options.nodeRoot === undefined) for (const id of entries(layout.sandboxes(options))) await tearDownPodNetwork(options, id, binDirs);
+  for (const id of entries(layout.sandboxes(options))) await tearDownPodNetwork(options, id, binDirs);
   for (const id of entries(join(options.runDir, "ns"))) await releaseKernelState(options, id);
   // In a multi-node cluster, host ports disappear with the node's network namespace.
   if (options.cgroupParent === undefined && existsSync("/usr/sbin/nft")) await removeAllHostPorts(options.clusterId);
   if (options.cgroupParent === undefined) removeProfile(profileName(options.clusterId));
-  freeAddresses(settings.cniConfDir, sandboxes, options.nodeRoot);
+  freeAddresses(settings.cniConfDir, sandboxes);
   for (const parent of parents) await removeCgroup(parent);
   // Unmount only below these directories, not the whole root: the user may have mounted a disk for images there.
   for (const dir of [layout.containers(options), layout.sandboxes(options), layout.exits(options), options.runDir]) {

@@ -12,6 +12,8 @@ export interface ControlPlaneContext extends ControlPlaneStartOptions {
   api: ApiTransport;
   /** The address of the node on this machine. Undefined if the control plane runs without a node. */
   nodeIp: string | undefined;
+  /** Returns the command that enters that node, which is empty if the node is the machine. */
+  enterNode(): string[];
   /** Opens ports on the machine for a rootless cluster. Undefined if the cluster runs in the host's network namespace. */
   hostPorts?: HostPorts | undefined;
   /** The CRI socket of this machine's first node, unless its runtime is external. */
@@ -41,6 +43,8 @@ export interface Addon {
   onApiServerReady?(context: ControlPlaneContext): Promise<unknown> | undefined;
   /** Runs in the control plane's process, once this machine's nodes are Ready. */
   onNodesReady?(context: ControlPlaneContext): Promise<unknown> | undefined;
+  /** Runs once cluster.json has the results of the start, which kubun's commands read. */
+  onStarted?(context: ControlPlaneContext): Promise<unknown> | undefined;
   /** A component that every node runs. */
   createNodeComponent?(context: NodeContext, spec: Pick<ClusterSpec, "kindAddons">): Promise<Component>;
   /** Deletes the add-on's objects when the cluster starts with it disabled. The user's objects stay. */

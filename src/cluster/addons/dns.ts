@@ -49,6 +49,7 @@ export async function startDns(context: ControlPlaneContext, host: string): Prom
     dir,
     runDir: cluster.runDir,
     verbosity,
+    commandPrefix: context.enterNode,
     api: apiAccess(plane.server, dir.file("pki/ca.crt"), certificate),
     ip: host,
     domain: cluster.clusterDomain,

@@ -21,6 +21,7 @@ export async function startGateway(context: ControlPlaneContext, nodeIp: string,
     cluster,
     runDir: cluster.runDir,
     verbosity,
+    commandPrefix: context.enterNode,
     transport: api,
     // Isolated nodes are reachable from the host only through their port mappings.
     hostPorts: cluster.isolateNodes ? undefined : context.hostPorts,

@@ -55,7 +55,14 @@ export async function startRegistry(context: ControlPlaneContext, nodeIp: string
     caFile: dir.file("pki/ca.crt"),
     certFile: renewal.issue(plane.pki, { name: "registry", commonName: "kubun-registry", hosts: [nodeIp] }).path,
   };
-  const registry = new AddonProcess({ name: "registry", dir, runDir: cluster.runDir, settings, verbosity });
+  const registry = new AddonProcess({
+    name: "registry",
+    dir,
+    runDir: cluster.runDir,
+    settings,
+    verbosity,
+    commandPrefix: context.enterNode,
+  });
   addComponent(registry);
   const start = () =>
     registry.start().catch((error: Error) => {

@@ -1,10 +1,9 @@
 // The add-ons, by the names that `--disable` takes.
 
 import { existsSync } from "node:fs";
-import { join } from "node:path";
 import type { Component } from "../../platform/component.ts";
 import { roleOf } from "../model/cluster-file.ts";
-import { firstNodeAddress, nodeName } from "../model/node-layout.ts";
+import { firstNodeAddress, nodeName, volumesDirOf } from "../model/node-layout.ts";
 import { type addonNames, type ClusterSpec, isAddonEnabled } from "../model/spec.ts";
 import type { Addon, NodeContext } from "./addon.ts";
 
@@ -34,9 +33,8 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
       !cluster.kindAddons &&
       runSetupTask("storage-class", async () => (await loadClasses()).createClassOnce(api, "StorageClass")),
     async createNodeComponent({ transport, nodeName, dir }, { kindAddons }) {
-      const { Provisioner, LOCAL_PATH_ROOT, localPathVolumes } = await import("../../provisioner/mod.ts");
-      if (kindAddons) return new Provisioner({ transport, nodeName, root: LOCAL_PATH_ROOT, type: localPathVolumes });
-      return new Provisioner({ transport, nodeName, root: join(dir, "volumes") });
+      const { Provisioner, LOCAL_PATH_ROOT } = await import("../../provisioner/mod.ts");
+      return new Provisioner({ transport, nodeName, root: volumesDirOf({ dir }), localPathRoot: kindAddons ? LOCAL_PATH_ROOT : undefined });
     },
     uninstall: async (api) => (await loadClasses()).removeClass(api, "StorageClass"),
   },
@@ -68,7 +66,7 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
     uninstall: async (api) => (await import("./gateway.ts")).removeGateway(api),
   },
   "image-sync": {
-    onNodesReady: async (context) => context.nodeIp && (await loadImages()).startImageSync(context),
+    onStarted: async (context) => context.nodeIp && (await loadImages()).startImageSync(context),
   },
   registry: {
     async onNodesReady(context) {

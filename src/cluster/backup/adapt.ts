@@ -11,7 +11,7 @@ import { cidrsUsedByClusters, cidrsUsedOnMachine } from "../machine/claims.ts";
 import { type ClusterAllocation, localClusterAllocations } from "../machine/neighbours.ts";
 import { boundAddress } from "../model/bind-address.ts";
 import { checkClusterCidrs } from "../model/cidr.ts";
-import type { ClusterFile } from "../model/cluster-file.ts";
+import { type ClusterFile, isRoutedOnMachine } from "../model/cluster-file.ts";
 import { newIdentity } from "../model/data-dir.ts";
 import { checkIPv6, isIPv6Only, parseCidrPair } from "../model/dual-stack.ts";
 import { podCidrOf } from "../model/node-layout.ts";
@@ -116,13 +116,12 @@ export function cidrsForCopy(
   if ((pods?.ipv6 || services?.ipv6) && !cluster.ipv6)
     throw new UsageError("the backup is of a cluster without IPv6: give only IPv4 CIDRs");
   const fromFlags = { podCidr: pods?.primary, serviceCidr: services?.primary };
-  // The machine does not route the CIDRs of a cluster that has isolated nodes or no nodes, so they cannot conflict.
   const preferred = {
     podCidr: fromFlags.podCidr ?? cluster.podCidr,
     serviceCidr: fromFlags.serviceCidr ?? cluster.serviceCidr,
     ipv6: cluster.ipv6,
   };
-  const networks = cluster.runtime === "none" || cluster.isolateNodes ? preferred : nonConflictingCidrs(cluster, fromFlags, reserved);
+  const networks = isRoutedOnMachine(cluster) ? nonConflictingCidrs(cluster, fromFlags, reserved) : preferred;
   checkClusterCidrs(networks.podCidr, networks.serviceCidr);
   if (!networks.ipv6) return networks;
   const ipv6 = { podCidr: pods?.ipv6 ?? networks.ipv6.podCidr, serviceCidr: services?.ipv6 ?? networks.ipv6.serviceCidr };

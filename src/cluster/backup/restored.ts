@@ -16,7 +16,7 @@ import { clusterFileForCopy } from "./adapt.ts";
 import { editEncrypted, isEncrypted } from "./encryption.ts";
 import { jsonOf } from "./renumber.ts";
 import { sameMachineSettings } from "./same-machine.ts";
-import { disconnectMachines, refersToStorage, retainSharedData } from "./separate.ts";
+import { disconnectMachines, ownProvisioners, refersToStorage, retainSharedData } from "./separate.ts";
 import { type BackupHeader, isControlPlaneKey, relativeKeyOf, type StoredObject, storePrefixOf } from "./state.ts";
 
 type Note = (line: string) => void;
@@ -79,7 +79,7 @@ export async function restoredObjects(
 ): Promise<StoredObject[]> {
   const prefix = storePrefixOf(cluster);
   const detachFromOriginal = (objects: readonly StoredObject[]) =>
-    disconnectMachines(retainSharedData(objects, prefix), prefix, nodeName(cluster, 0));
+    disconnectMachines(retainSharedData(objects, prefix, ownProvisioners(cluster)), prefix, nodeName(cluster, 0));
   const kept = all.filter((object) => !isControlPlaneKey(relativeKeyOf(object, prefix)));
   const isAffected = (path: string): boolean => refersToStorage(path) || path.startsWith("minions/");
   const encrypted = kept.filter((object) => isAffected(relativeKeyOf(object, prefix)) && isEncrypted(object));

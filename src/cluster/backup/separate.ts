@@ -7,6 +7,8 @@ import { MACHINE_ADDRESS_ANNOTATION, MACHINE_LABEL } from "../../api/rules/node-
 import { volumeAnnotations } from "../../api/rules/volumes.ts";
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import { Buffer } from "../../platform/buffer.ts";
+import { localPathVolumes } from "../../provisioner/volume-types.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
 import { jsonOf } from "./renumber.ts";
 import { relativeKeyOf, type StoredObject } from "./state.ts";
 
@@ -27,9 +29,13 @@ export function editStoredObject<T>(object: StoredObject, change: (stored: T) =>
   }
 }
 
-/** Sets the Retain policy, except on volumes of the default StorageClass, which each cluster has in its own data directory. */
-function retainedVolume(volume: core.PersistentVolume): core.PersistentVolume | undefined {
-  const isOwn = volume.metadata.annotations?.[volumeAnnotations.provisionedBy] === LOCAL_PROVISIONER;
+/** The provisioners whose volumes each cluster has in its own data directory. */
+export const ownProvisioners = ({ isolateNodes, kindAddons }: ClusterFile): string[] =>
+  isolateNodes && kindAddons ? [LOCAL_PROVISIONER, localPathVolumes.provisioner] : [LOCAL_PROVISIONER];
+
+/** Sets the Retain policy, except on the volumes of `provisioners`. */
+function retainedVolume(volume: core.PersistentVolume, provisioners: readonly string[]): core.PersistentVolume | undefined {
+  const isOwn = provisioners.includes(volume.metadata.annotations?.[volumeAnnotations.provisionedBy] ?? "");
   if (isOwn || volume.spec.persistentVolumeReclaimPolicy === "Retain") return undefined;
   return { ...volume, spec: { ...volume.spec, persistentVolumeReclaimPolicy: "Retain" } };
 }
@@ -40,11 +46,12 @@ const retainedSnapshot = (content: SnapshotContent): SnapshotContent | undefined
 export const refersToStorage = (path: string): boolean => path.startsWith("persistentvolumes/") || SNAPSHOT_CONTENT.test(path);
 
 /** Retains volumes and snapshots outside the data directory. The original still uses them, so they must outlive the copy's PVCs. */
-export function retainSharedData(objects: readonly StoredObject[], prefix: string): StoredObject[] {
+export function retainSharedData(objects: readonly StoredObject[], prefix: string, provisioners: readonly string[]): StoredObject[] {
   return objects.map((object) => {
     const path = relativeKeyOf(object, prefix);
     if (!refersToStorage(path)) return object;
-    return SNAPSHOT_CONTENT.test(path) ? editStoredObject(object, retainedSnapshot) : editStoredObject(object, retainedVolume);
+    if (SNAPSHOT_CONTENT.test(path)) return editStoredObject(object, retainedSnapshot);
+    return editStoredObject<core.PersistentVolume>(object, (volume) => retainedVolume(volume, provisioners));
   });
 }
 

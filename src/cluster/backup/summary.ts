@@ -1,6 +1,7 @@
 // Summarizes the contents and omissions of a backup for the user.
 
 import { NODE_DIR } from "../model/layout.ts";
+import { volumeNameOf } from "../model/node-layout.ts";
 import { type BackupPart, storePrefixOf } from "./state.ts";
 
 const volumeDir = new RegExp(`^${NODE_DIR}/volumes/([^/]+)$`);
@@ -23,7 +24,7 @@ export class Summary {
       if (part.type === "header") [this.#hasVolumes, volumePrefix] = [part.hasVolumes, `${storePrefixOf(part.cluster)}persistentvolumes/`];
       if (part.type === "entry" && part.kind === "directory") {
         const [, name] = volumeDir.exec(Buffer.from(part.path).toString()) ?? [];
-        if (name) this.#local.add(name);
+        if (name) this.#local.add(volumeNameOf(name));
       }
       if (part.type === "objects") {
         this.#objects += part.objects.length;

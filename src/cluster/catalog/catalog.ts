@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { realPath } from "../../platform/real-path.ts";
 import { type ClusterAllocation, localClusterAllocations } from "../machine/neighbours.ts";
-import type { ClusterFile } from "../model/cluster-file.ts";
+import { type ClusterFile, isRoutedOnMachine } from "../model/cluster-file.ts";
 import { isRunning, runDirClusterFile } from "../model/data-dir.ts";
 import {
   type IndexEntry,
@@ -95,7 +95,7 @@ export function knownClusters(): KnownCluster[] {
 export function clustersToAvoid(newName: string | undefined): ClusterAllocation[] {
   return knownClusters().flatMap(({ path, name, cluster }) => {
     if (!cluster || (name ?? newName) === undefined) return [];
-    const { id, port, podCidr, serviceCidr, runtime } = cluster;
-    return [{ id, dataDir: path, port, ...(runtime === "none" || cluster.isolateNodes ? {} : { podCidr, serviceCidr }) }];
+    const { id, port, podCidr, serviceCidr } = cluster;
+    return [{ id, dataDir: path, port, ...(isRoutedOnMachine(cluster) ? { podCidr, serviceCidr } : {}) }];
   });
 }

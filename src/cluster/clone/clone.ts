@@ -1,10 +1,9 @@
 // Creates a stopped cluster with a copy of another's objects, images and volumes. The two share no mutable state.
 
 import { cpSync, existsSync } from "node:fs";
-import { join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { openClusterEncryption } from "../backup/encryption.ts";
-import { disconnectMachines } from "../backup/separate.ts";
+import { disconnectMachines, ownProvisioners, retainSharedData } from "../backup/separate.ts";
 import { relativeKeyOf, type StoredObject } from "../backup/state.ts";
 import { plural } from "../backup/summary.ts";
 import { asFirstMachine, createCluster } from "../backup/write-state.ts";
@@ -12,7 +11,8 @@ import { clustersToAvoid } from "../catalog/catalog.ts";
 import { SPEC_FILES_DIR } from "../components/model/paths.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { nodeHomes, nodeName } from "../model/node-layout.ts";
+import { nodeHomes, nodeName, volumeNameOf, volumesDirOf } from "../model/node-layout.ts";
+import { tryReadDir } from "../model/state-dir.ts";
 import { prepareEncryptionForEmptyStore } from "../spec/encryption.ts";
 import { withoutIdentity } from "./identity.ts";
 import { copyVolumes, shareImages } from "./node-files.ts";
@@ -32,8 +32,8 @@ function copySpecFiles(source: DataDir, clone: DataDir): void {
 /** Warns the user about PersistentVolumes whose data was not copied into the clone's directory. */
 function noteOutsideVolumes({ objects, prefix }: Snapshot, clone: DataDir, cluster: ClusterFile, note: CloneOptions["note"]): void {
   const names = objects.flatMap((object) => /^persistentvolumes\/(.+)$/.exec(relativeKeyOf(object, prefix))?.[1] ?? []);
-  const homes = nodeHomes(clone, cluster);
-  const outside = names.filter((name) => !homes.some(({ dir }) => existsSync(join(dir, "volumes", name))));
+  const copied = new Set(nodeHomes(clone, cluster).flatMap((home) => tryReadDir(volumesDirOf(home)).map(volumeNameOf)));
+  const outside = names.filter((name) => !copied.has(name));
   if (outside.length > 0)
     note(
       `The data of ${plural(outside.length, "volume")} is not in the source's directory and was not copied; pods of both clusters may write to it: ${outside.join(", ")}.`,
@@ -86,7 +86,7 @@ export async function cloneCluster(source: DataDir, original: ClusterFile, dir: 
     noteOutsideVolumes(snapshot, dir, cluster, note);
     const ownNodes = new Set(nodeHomes(source, original).map(({ index }) => nodeName(original, index)));
     const disconnected = disconnectMachines(asFirstMachine(original, snapshot.objects), prefix, nodeName(original, 0));
-    const objects = withoutIdentity(disconnected, prefix, ownNodes);
+    const objects = withoutIdentity(retainSharedData(disconnected, prefix, ownProvisioners(cluster)), prefix, ownNodes);
     copied = [plural(objects.length, "object"), ...files.copied];
     return {
       cluster,

@@ -1,7 +1,7 @@
 // Strips the source cluster's credentials and runtime state from cloned objects.
 
 import type * as core from "../../api/gen/core/v1.ts";
-import { editStoredObject, retainSharedData } from "../backup/separate.ts";
+import { editStoredObject } from "../backup/separate.ts";
 import { isControlPlaneKey, relativeKeyOf, type StoredObject } from "../backup/state.ts";
 
 /** Objects that are dropped. The clone's components recreate them with its own CA and address, except for join tokens and their keys. */
@@ -33,7 +33,7 @@ function notReady(pod: core.Pod): core.Pod | undefined {
  * @param ownNodes the nodes whose containers will start again
  */
 export function withoutIdentity(objects: readonly StoredObject[], prefix: string, ownNodes: ReadonlySet<string>): StoredObject[] {
-  return retainSharedData(objects, prefix).flatMap((object) => {
+  return objects.flatMap((object) => {
     const path = relativeKeyOf(object, prefix);
     if (isControlPlaneKey(path) || sourceOnlyPaths.some((pattern) => pattern.test(path))) return [];
     if (path.startsWith("secrets/")) return editStoredObject(object, withoutToken);

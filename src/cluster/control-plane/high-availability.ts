@@ -11,7 +11,7 @@ import { transportWithCertificate } from "../certificates/client.ts";
 import { Pki } from "../certificates/pki.ts";
 import type { Renewal } from "../certificates/renewal.ts";
 import type { HostNetwork } from "../hosts/addresses.ts";
-import { ensureHostNamespaces, enterHostCommand, FIRST_CONTROL_PLANE_INDEX } from "../hosts/namespaces.ts";
+import { ensureHostNamespaces, enterHostCommand, FIRST_CONTROL_PLANE_INDEX, hostNamespaceFile } from "../hosts/namespaces.ts";
 import { maintainKubeconfigs } from "../kubeconfig/kubeconfig.ts";
 import { replicaLogFile } from "../logs/files.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
@@ -21,7 +21,7 @@ import { pickSpec } from "../model/spec-values.ts";
 import { ProcessGroup } from "../processes/process-group.ts";
 import type { ComponentStatus } from "../processes/status-socket.ts";
 import { BalancerProcess } from "./balancer-process.ts";
-import type { ControlPlane, ControlPlaneAddresses, ControlPlaneStartOptions } from "./single.ts";
+import type { ControlPlane, ControlPlaneAddresses, ControlPlaneNode, ControlPlaneStartOptions } from "./single.ts";
 import { markEtcdScalingUp, moveEtcdDataToFirstReplica } from "./store-growth.ts";
 
 export const replicaName = (index: number) => `control-plane-${index + 1}`;
@@ -36,6 +36,8 @@ export interface ReplicaSettings extends Features {
   index: number;
   /** The addresses of all replicas, in order. */
   hosts: string[];
+  /** The addresses that its API server listens on. Default: its own, and loopback. */
+  listen?: readonly string[];
   /** The port of every API server and of the load balancer. */
   port: number;
   /** A replica that outlived the main process is restarted if the spec has changed. */
@@ -102,6 +104,7 @@ export async function startControlPlanes(
   { dir, cluster, previous, kubeconfig, verbosity, renewal, progress }: ControlPlaneStartOptions,
   net: HostNetwork,
   { ips, listen }: ControlPlaneAddresses,
+  node?: ControlPlaneNode,
 ): Promise<ControlPlane> {
   const indexes = Array.from({ length: cluster.controlPlanes }, (_, i) => i);
   const hosts = indexes.map((i) => net.address(FIRST_CONTROL_PLANE_INDEX + i));
@@ -129,7 +132,10 @@ export async function startControlPlanes(
       command: "control-plane",
       indexes,
       name: replicaName,
-      commandPrefix: (index) => enterHostCommand(cluster.id, FIRST_CONTROL_PLANE_INDEX + index),
+      commandPrefix(index) {
+        const host = FIRST_CONTROL_PLANE_INDEX + index;
+        return node ? node.enterCommand(hostNamespaceFile(cluster.id, host)) : enterHostCommand(cluster.id, host);
+      },
       runDir: (index) => replicaRunDir(cluster, index),
       logFile: replicaLogFile,
       verbosity,
@@ -177,10 +183,11 @@ export async function startControlPlanes(
       ),
     ]);
     const server = balancer.address;
-    await maintainKubeconfigs(dir, kubeconfig, { server, caPem: pki.caBundle }, admin);
+    const clientServer = node?.clientServer ?? server;
+    await maintainKubeconfigs(dir, kubeconfig, { server: clientServer, caPem: pki.caBundle }, admin);
     // Nodes and add-ons have their own certificates, so this process always acts as the administrator.
     const api = transportWithCertificate(admin, server, pki.caBundle);
-    return { pki, server, components, transport: () => api };
+    return { pki, server, clientServer, components, transport: () => api };
   } catch (e) {
     for (const c of components.reverse()) await c.stop();
     throw e;

@@ -1,4 +1,5 @@
 // A control plane replica: an etcd member, an API server, and leader-elected controllers and scheduler.
+// The only control plane of a cluster with isolated nodes runs as one too, without peers and elections.
 
 import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
@@ -19,16 +20,20 @@ import { HISTORY_DIR } from "../model/history-settings.ts";
 import { type ComponentStatus, componentStatuses } from "../processes/status-socket.ts";
 import { serveStore } from "../processes/store-socket.ts";
 import type { Progress } from "../progress/progress.ts";
-import { controlPlane } from "./control-plane.ts";
+import { type ControlPlaneOptions, controlPlane } from "./control-plane.ts";
 import type { ReplicaSettings } from "./high-availability.ts";
 import { replicaDir, replicaName, replicaRunDir } from "./high-availability.ts";
 import { deleteHostPath } from "./host-path.ts";
+import { standaloneStore } from "./single.ts";
 import { addEtcdMembers, isEtcdScalingUp, joinStore } from "./store-growth.ts";
+import { testParts } from "./test-controls.ts";
 
 const CLIENT_PORT = 2379;
 const PEER_PORT = 2380;
 
 export const memberUrl = (host: string) => `https://${host}:${PEER_PORT}`;
+
+const isAlone = ({ hosts }: ReplicaSettings): boolean => hosts.length === 1;
 
 /** This replica's running etcd member. `membersAdded` settles when the missing members have been added. */
 interface OpenMember {
@@ -45,6 +50,11 @@ async function openMember(
 ): Promise<OpenMember> {
   if (cluster.etcd) {
     const store = new (await import("./external-etcd.ts")).ExternalEtcd(cluster.etcd);
+    await store.start();
+    return { store };
+  }
+  if (isAlone(plane)) {
+    const store = await standaloneStore(dir);
     await store.start();
     return { store };
   }
@@ -114,6 +124,13 @@ async function statusesOf(name: string, components: readonly Component[], store:
   return rows.map((row) => (row.healthy && needQuorum.includes(row.name) ? { ...row, healthy: false, message: problem } : row));
 }
 
+/** What tells this replica and its files from the others. */
+function identityOf(dir: DataDir, plane: ReplicaSettings): Pick<ControlPlaneOptions, "historyDir" | "logSuffix" | "electionIdentity"> {
+  if (isAlone(plane)) return { historyDir: dir.file(HISTORY_DIR) };
+  const name = replicaName(plane.index);
+  return { historyDir: dir.file(replicaDir(plane.index), HISTORY_DIR), logSuffix: `-${name}`, electionIdentity: `${name}_${randomUUID()}` };
+}
+
 /** Starts a replica and resolves when its API server is ready. `stopRequested` cancels the wait for the other replicas. */
 export async function startReplica(
   dir: DataDir,
@@ -151,13 +168,12 @@ export async function startReplica(
     await controlPlane({ ...cluster, ...featuresOf(plane) }, pki, client, {
       group,
       dataDir: dir.path,
-      historyDir: dir.file(replicaDir(plane.index), HISTORY_DIR),
-      logSuffix: `-${name}`,
-      listen: [host, "127.0.0.1"].map((host) => ({ host, port: plane.port })),
+      ...identityOf(dir, plane),
+      testControls: cluster.testing ? testParts(client, { hasRealNodes: true }).testing : undefined,
+      listen: (plane.listen ?? [host, "127.0.0.1"]).map((host) => ({ host, port: plane.port })),
       advertiseAddress: host,
       servesComponentMetrics: true,
-      controllerOptions: { deleteHostPath: (path) => deleteHostPath(dir, cluster, path) },
-      electionIdentity: `${name}_${randomUUID()}`,
+      controllerOptions: { deleteHostPath: (path) => deleteHostPath(cluster, path) },
     });
     await Promise.race([membersAdded, stopRequested]);
     return running;

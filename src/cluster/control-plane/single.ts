@@ -6,6 +6,7 @@ import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import type { Clock } from "../../platform/time/clock.ts";
 import { urlPort } from "../../platform/url-port.ts";
+import type { Store } from "../../store/mod.ts";
 import { ADMIN_GROUP, adminSpec, issueApiServerCertificates } from "../certificates/api-server.ts";
 import { Pki } from "../certificates/pki.ts";
 import type { Renewal } from "../certificates/renewal.ts";
@@ -29,7 +30,10 @@ import { testParts } from "./test-controls.ts";
 
 export interface ControlPlane {
   pki: Pki;
+  /** The URL for the components on this machine's first node. */
   server: string;
+  /** The URL in kubeconfigs. It differs from `server` if a port of the machine is forwarded into the node. */
+  clientServer: string;
   components: Component[];
   /** The adjustable clock of a test cluster. Absent if the cluster uses real time. */
   clock?: Clock | undefined;
@@ -48,14 +52,19 @@ export function explainPortInUse(e: unknown, port: number): unknown {
 
 type OpenStore = MachineOptions["store"] & { component: Component & { client(): StoreClient } };
 
+/** An etcd without peers or ports. */
+export async function standaloneStore(dir: DataDir): Promise<Store> {
+  const { Store } = await import("../../store/mod.ts");
+  return new Store({ dataDir: dir.file("etcd"), name: "kubun", autoMaintenance: true });
+}
+
 async function openStore(cluster: ClusterFile, memberOptions: StoreMemberOptions, isMember: boolean): Promise<OpenStore> {
   if (cluster.etcd) return { component: new (await import("./external-etcd.ts")).ExternalEtcd(cluster.etcd) };
   if (isMember) {
     const member = new (await import("./machines/store-member.ts")).StoreMember(memberOptions);
     return { component: member, member };
   }
-  const { Store } = await import("../../store/mod.ts");
-  const standalone = new Store({ dataDir: memberOptions.dir.file("etcd"), name: "kubun", autoMaintenance: true });
+  const standalone = await standaloneStore(memberOptions.dir);
   return { component: standalone, standalone };
 }
 
@@ -77,6 +86,14 @@ export interface ControlPlaneAddresses {
   listen: readonly string[];
   /** The address at which other machines reach this one. */
   address: string;
+}
+
+/** The isolated node in which a control plane runs. */
+export interface ControlPlaneNode {
+  /** @param netns the file of a replica's own network namespace */
+  enterCommand(netns?: string): string[];
+  /** See `ControlPlane`. */
+  clientServer: string;
 }
 
 /** Starts the components in order. After a failure, those that already run are stopped. */
@@ -120,7 +137,7 @@ export async function startControlPlane(
       listen: listen.map((host) => ({ host, port: cluster.port })),
       advertiseAddress: ips[0],
       servesComponentMetrics: true,
-      controllerOptions: { deleteHostPath: (path) => deleteHostPath(dir, cluster, path) },
+      controllerOptions: { deleteHostPath: (path) => deleteHostPath(cluster, path) },
       electionIdentity: membership && electionIdentity(memberOptions.name, membership),
     }).catch((e: unknown) => {
       throw explainPortInUse(e, cluster.port);
@@ -144,6 +161,7 @@ export async function startControlPlane(
     return {
       pki,
       server: api.address!,
+      clientServer: api.address!,
       components: group.members,
       clock: test?.clock,
       transport,

@@ -5,14 +5,15 @@ import { addonRunDir } from "../processes/addon-files.ts";
 import { AddonProcess, type AddonProcessOptions } from "../processes/addon-process.ts";
 import type { DnsProgramSettings } from "./program.ts";
 
-export type DnsProcessOptions = Pick<AddonProcessOptions, "dir" | "runDir" | "verbosity"> & Omit<DnsProgramSettings, "portFile">;
+export type DnsProcessOptions = Pick<AddonProcessOptions, "dir" | "runDir" | "verbosity" | "commandPrefix"> &
+  Omit<DnsProgramSettings, "portFile">;
 
 export class DnsProcess extends AddonProcess {
   readonly #portFile: string;
 
-  constructor({ dir, runDir, verbosity, ...settings }: DnsProcessOptions) {
+  constructor({ dir, runDir, verbosity, commandPrefix, ...settings }: DnsProcessOptions) {
     const portFile = join(addonRunDir(runDir, "dns"), "port");
-    super({ name: "dns", dir, runDir, verbosity, settings: { ...settings, portFile } satisfies DnsProgramSettings });
+    super({ name: "dns", dir, runDir, verbosity, commandPrefix, settings: { ...settings, portFile } satisfies DnsProgramSettings });
     this.#portFile = portFile;
   }
 

@@ -19,7 +19,7 @@ import type { GatewayProgramSettings } from "./program.ts";
 
 const log = logger("gateway");
 
-export interface OnDemandGatewayOptions extends Pick<AddonProcessOptions, "dir" | "runDir" | "verbosity"> {
+export interface OnDemandGatewayOptions extends Pick<AddonProcessOptions, "dir" | "runDir" | "verbosity" | "commandPrefix"> {
   cluster: ClusterSpec;
   transport: ApiTransport;
   hostPorts?: HostPorts | undefined;

@@ -3,11 +3,11 @@
 import { formatNetwork, type Network, nthAddressInCidr, nthSubnet, overlaps, parseNetwork } from "../../api/rules/ip.ts";
 import { cidrsUsedOnMachine, type UsedCidr } from "../machine/claims.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import { isIPv6Only } from "../model/dual-stack.ts";
+import { hostCidrV6, isIPv6Only } from "../model/dual-stack.ts";
 
 export interface HostNetwork {
   cidr: string;
-  /** The machine's address, which is the nodes' default gateway. */
+  /** The address of the first node, which is the machine unless it is isolated. */
   gateway: string;
   /** The address of node `index`, 1 and up. */
   address(index: number): string;
@@ -43,15 +43,21 @@ export function chooseHostNetwork(clusterId: string, stored: string | undefined,
   throw new RangeError("no network is left for the hosts of worker nodes: remove routes to 100.64.0.0/10 or 198.18.0.0/15");
 }
 
+/** The cluster ID makes this a unique local network (RFC 4193). */
+const uniqueLocalCidr = ({ id }: ClusterFile): string => formatNetwork(parseNetwork(`fd6b:${id.slice(0, 4)}:${id.slice(4)}::/64`));
+
 /** Returns the CIDR for the nodes' network namespaces. It must not overlap any other network on this machine. */
-export function hostCidrOf(cluster: ClusterFile): string {
-  // The cluster ID makes this a unique local network (RFC 4193).
-  if (isIPv6Only(cluster)) return formatNetwork(parseNetwork(`fd6b:${cluster.id.slice(0, 4)}:${cluster.id.slice(4)}::/64`));
+export function hostCidrOf(cluster: ClusterFile, used: readonly UsedCidr[] = cidrsUsedOnMachine(cluster.id)): string {
+  if (isIPv6Only(cluster)) return uniqueLocalCidr(cluster);
   const own = [cluster.podCidr, cluster.serviceCidr].map((text) => ({
     link: "",
     cidr: parseNetwork(text),
     description: "",
     cluster: cluster.id,
   }));
-  return chooseHostNetwork(cluster.id, cluster.hostCidr, [...cidrsUsedOnMachine(cluster.id), ...own]);
+  return chooseHostNetwork(cluster.id, cluster.hostCidr, [...used, ...own]);
 }
+
+/** Returns the hosts' network in `cidr`, with its IPv6 part. That part is outside the pod CIDR if the first node is. */
+export const hostNetworkOf = (cluster: ClusterFile, cidr: string): HostNetwork =>
+  hostNetwork(cidr, cluster.firstNodeIp && cluster.ipv6 ? uniqueLocalCidr(cluster) : hostCidrV6(cluster.ipv6));

@@ -1,4 +1,4 @@
-// The pure model of injected network faults: partitions and traffic shaping. Hosts are indexes, and 0 is the machine itself.
+// The pure model of injected network faults: partitions and traffic shaping. Hosts are indexes, and 0 is the first node.
 import { join } from "node:path";
 import type { NftBase } from "../../network/table.ts";
 
@@ -47,10 +47,14 @@ export function withoutHost({ cuts, shaped }: Faults, host: number): Faults {
   return { cuts: cuts.filter((c) => !c.includes(host)), shaped: others };
 }
 
-/** The nftables chains for the hosts' bridge. `linkOf` returns the machine's end of a host's veth pair. */
-export function faultChains({ cuts, shaped }: Faults, linkOf: (host: number) => string): NftBase {
-  const from = (host: number) => (host === 0 ? "" : `iifname "${linkOf(host)}" `);
-  const to = (host: number) => (host === 0 ? "" : `oifname "${linkOf(host)}" `);
+/**
+ * The nftables chains for the hosts' bridge.
+ * @param linkOf returns the bridge's end of a host's veth pair
+ * @param own the host that has the bridge, and so no such link
+ */
+export function faultChains({ cuts, shaped }: Faults, linkOf: (host: number) => string, own = 0): NftBase {
+  const from = (host: number) => (host === own ? "" : `iifname "${linkOf(host)}" `);
+  const to = (host: number) => (host === own ? "" : `oifname "${linkOf(host)}" `);
   const partitionRules = (matches: (a: number, b: number) => boolean) =>
     cuts.filter(([a, b]) => matches(a, b)).map(([a, b]) => `${from(a)}${to(b)}drop`);
   const lossy = Object.entries(shaped).flatMap(([host, { loss = 0 }]) => (loss > 0 ? [{ host: Number(host), loss }] : []));
@@ -61,13 +65,13 @@ export function faultChains({ cuts, shaped }: Faults, linkOf: (host: number) => 
   return {
     chains: [
       // Matches all traffic from the namespaces.
-      { name: "from-hosts", hook: "filter hook prerouting priority filter", rules: lossRules((host) => host !== 0) },
-      { name: "between-hosts", hook: "filter hook forward priority filter", rules: partitionRules((a, b) => a !== 0 && b !== 0) },
-      { name: "to-machine", hook: "filter hook input priority filter", rules: partitionRules((_, b) => b === 0) },
+      { name: "from-hosts", hook: "filter hook prerouting priority filter", rules: lossRules((host) => host !== own) },
+      { name: "between-hosts", hook: "filter hook forward priority filter", rules: partitionRules((a, b) => a !== own && b !== own) },
+      { name: "to-machine", hook: "filter hook input priority filter", rules: partitionRules((_, b) => b === own) },
       {
         name: "from-machine",
         hook: "filter hook output priority filter",
-        rules: [...partitionRules((a) => a === 0), ...lossRules((host) => host === 0)],
+        rules: [...partitionRules((a) => a === own), ...lossRules((host) => host === own)],
       },
     ],
   };

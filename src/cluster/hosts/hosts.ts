@@ -10,10 +10,18 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import { nodeName } from "../model/node-layout.ts";
 import { hostNetwork } from "./addresses.ts";
 import { type Faults, faultChains, faultsFile, hasNoFaults, noFaults, qdiscCommands, type Shaping, withoutHost } from "./faults.ts";
-import { bridgePortName, enterHostCommand, FIRST_CONTROL_PLANE_INDEX, namespaceHostIndexes, uplinkOf } from "./namespaces.ts";
+import {
+  bridgeHostOf,
+  bridgePortName,
+  enterBridgeHostCommand,
+  enterHostCommand,
+  FIRST_CONTROL_PLANE_INDEX,
+  namespaceHostIndexes,
+  uplinkOf,
+} from "./namespaces.ts";
 
 export interface ClusterHost {
-  /** 0 is the machine itself. */
+  /** 0 is the first node. */
   index: number;
   /** The name of its node or control plane. */
   name: string;
@@ -21,16 +29,14 @@ export interface ClusterHost {
   address: string | undefined;
 }
 
-type Cluster = Pick<ClusterFile, "id" | "runDir">;
+const tableOf = ({ id }: ClusterFile): NftTableId => ({ family: "bridge", name: `kubun-hosts-${id}` });
 
-const tableOf = ({ id }: Cluster): NftTableId => ({ family: "bridge", name: `kubun-hosts-${id}` });
-
-export const readFaults = (cluster: Cluster): Faults => readJson<Faults>(faultsFile(cluster)) ?? noFaults;
+export const readFaults = (cluster: ClusterFile): Faults => readJson<Faults>(faultsFile(cluster)) ?? noFaults;
 
 /** A cluster and its hosts. Needs root. */
 export function openHosts({ cluster }: { cluster: ClusterFile }): { cluster: ClusterFile; hosts: ClusterHost[] } {
   const namespaceIndexes = namespaceHostIndexes(cluster.id);
-  const net = cluster.hostCidr && namespaceIndexes.length > 0 ? hostNetwork(cluster.hostCidr) : undefined;
+  const net = cluster.hostCidr && (namespaceIndexes.length > 0 || cluster.firstNodeIp) ? hostNetwork(cluster.hostCidr) : undefined;
   const name = (index: number) =>
     index < FIRST_CONTROL_PLANE_INDEX ? nodeName(cluster, index) : `control-plane-${index - FIRST_CONTROL_PLANE_INDEX + 1}`;
   const address = (index: number) => (index === 0 ? net?.gateway : net?.address(index));
@@ -53,7 +59,7 @@ async function checkShaping(shaping: Shaping): Promise<void> {
 }
 
 /** Applies a change of faults. Throws without changing anything if the kernel lacks support. */
-export async function changeFaults(cluster: Cluster, change: (before: Faults) => Faults): Promise<void> {
+export async function changeFaults(cluster: ClusterFile, change: (before: Faults) => Faults): Promise<void> {
   const before = readFaults(cluster);
   const after = change(before);
   const changed = namespaceHostIndexes(cluster.id)
@@ -65,31 +71,32 @@ export async function changeFaults(cluster: Cluster, change: (before: Faults) =>
   write(after);
   const table = new NftTable(
     tableOf(cluster),
-    faultChains(after, (host) => bridgePortName(cluster.id, host)),
+    faultChains(after, (host) => bridgePortName(cluster.id, host), bridgeHostOf(cluster)),
   );
+  const nft = new Nft(enterBridgeHostCommand(cluster));
   try {
-    await new Nft().apply(table.script()!.text);
+    await nft.apply(table.script()!.text);
   } catch (cause) {
     write(before);
     throw new Error(`the kernel can't filter between hosts: ${(cause as Error).message}`, { cause });
   }
   for (const host of changed) {
     const ip = new IpRoute(host === 0 ? [] : enterHostCommand(cluster.id, host));
-    const link = uplinkOf(cluster.id, host);
+    const link = uplinkOf(cluster, host);
     await ip.apply("tc", [`qdisc del dev ${link} root`]);
     await ip.applyOrThrow("tc", qdiscCommands(link, after.shaped[host] ?? {}));
   }
   if (!hasNoFaults(after)) return;
-  await new Nft().delete(tableOf(cluster));
+  await nft.delete(tableOf(cluster));
   rmSync(faultsFile(cluster));
 }
 
 /** Removes all injected faults. */
-export async function clearFaults(cluster: Cluster): Promise<void> {
+export async function clearFaults(cluster: ClusterFile): Promise<void> {
   if (existsSync(faultsFile(cluster))) await changeFaults(cluster, () => noFaults);
 }
 
 /** Removes a host's faults, so that the next host with this index does not inherit them. */
-export async function clearHostFaults(cluster: Cluster, host: number): Promise<void> {
+export async function clearHostFaults(cluster: ClusterFile, host: number): Promise<void> {
   if (existsSync(faultsFile(cluster))) await changeFaults(cluster, (faults) => withoutHost(faults, host));
 }

@@ -13,6 +13,6 @@ test.skipIf(lacks("root", "ip", "nft", "nsenter"))("a host that is removed leave
   const toPods = (prefix: string[]) =>
     runSync([...prefix, "ip", "route", "show", "table", "all"]).stdout.match(/^(10\.244\.\d|fd00:0:0:\d)\b/gm);
   expect(toPods(enterHostCommand(id, 1))).toEqual(["10.244.2", "fd00:0:0:2"]);
-  await removeHost(id, 2, net);
+  await removeHost({ id }, 2, net);
   expect([toPods([]), toPods(enterHostCommand(id, 1))]).toEqual([["10.244.1", "fd00:0:0:1"], null]);
 });

@@ -3,7 +3,6 @@ import { homedir } from "node:os";
 import { dirname, isAbsolute, join, resolve } from "node:path";
 import { toBytes } from "../../api/quantity.ts";
 import { GIB } from "../../platform/byte-size.ts";
-import { resolveInside } from "../../runtime/images/layer.ts";
 import type { SharingOptions } from "../../runtime/images/sharing.ts";
 import { isNodeDir } from "../model/layout.ts";
 import type { NodeHome } from "../model/node-layout.ts";
@@ -28,14 +27,13 @@ function layerCacheLimit(): number {
   throw new Error(`invalid value ${JSON.stringify(text)} for KUBUN_IMAGE_CACHE_SIZE: must be a size such as 20Gi, or 0 for no cache`);
 }
 
-/** @param machineRoot where an isolated node finds the machine's root directory */
-export function layerSharing({ runtimeDir }: Pick<NodeHome, "runtimeDir">, machineRoot = ""): SharingOptions {
+export function layerSharing({ dir, runtimeDir }: Pick<NodeHome, "dir" | "runtimeDir">): SharingOptions {
   const parent = dirname(runtimeDir);
   const maxSize = layerCacheLimit();
   return {
     // Listed each time, because nodes are added and removed while the others run.
     stores() {
-      const nodes = new Set(["node", ...tryReadDir(resolveInside(machineRoot, parent)).filter(isNodeDir)]);
+      const nodes = new Set(["node", ...tryReadDir(dirname(dir)).filter(isNodeDir)]);
       return [...nodes].map((node) => join(parent, node, "runtime/images"));
     },
     cache: maxSize > 0 ? { dir: layerCacheDir(), maxSize } : undefined,

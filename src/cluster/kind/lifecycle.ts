@@ -5,6 +5,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { type RunResult, run } from "../../platform/process.ts";
+import { selfCommand } from "../../platform/program.ts";
 import { withSudo } from "../../platform/sudo.mjs";
 import { knownClusters } from "../catalog/catalog.ts";
 import { findByName } from "../catalog/select.ts";
@@ -18,7 +19,7 @@ import { findKindCluster, type KindCluster, stoppedNotice } from "./clusters.ts"
 import { type Translation, translate } from "./config/translate.ts";
 import type { KindConfig } from "./config/types.ts";
 import { createHostPaths } from "./host-paths.ts";
-import { checkSudo, whyNotRootless } from "./privileges.ts";
+import { canSudo, checkSudo, whyNotRootless } from "./privileges.ts";
 
 export interface CreationPlan extends Translation {
   name: string;
@@ -74,6 +75,13 @@ export async function startCluster(plan: CreationPlan, { kubeconfig = "/dev/null
   const denied = createHostPaths(request);
   if (denied.length > 0 && plan.usesSudo) await runStep(["mkdir", "-p", "--", ...denied], true);
   return runStep(upCommand(plan.dataDir, request, { detach: true, verbosity }), plan.usesSudo, { ...process.env, KUBECONFIG: kubeconfig });
+}
+
+/** Runs `kind export logs` as root, if only root can read the nodes' disks and sudo works. Returns whether it did. */
+export async function exportLogsWithSudo({ name, cluster }: KindCluster, output: string): Promise<boolean> {
+  if (!runsAsRoot(cluster) || isRoot() || !(await canSudo())) return false;
+  await runStep(selfCommand("kind", "export", "logs", `--name=${name}`, output), true);
+  return true;
 }
 
 /** Kills the pods, as kind does, and deletes all data. */

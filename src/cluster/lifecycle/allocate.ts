@@ -13,7 +13,7 @@ import { choosePort } from "../machine/choose-port.ts";
 import { cidrsUsedByClusters, cidrsUsedOnMachine, type UsedCidr } from "../machine/claims.ts";
 import { canListen, conflictingListener, listeners, processOf } from "../machine/listeners.ts";
 import { type ClusterAllocation, localClusterAllocations, lockNetworkAllocation, recordClusterAllocation } from "../machine/neighbours.ts";
-import type { ClusterFile } from "../model/cluster-file.ts";
+import { type ClusterFile, isRoutedOnMachine } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { alreadyStartingError, isRunning } from "../model/data-dir.ts";
 import { checkIPv6 } from "../model/dual-stack.ts";
@@ -60,7 +60,7 @@ function allocateNetworks(
   const usedCidrs = cidrsUsedOnMachine(stored?.id).filter((used) => !(spec.isolateNodes && (used.cluster || isRequested(used))));
   if (!stored) {
     const fixed = { podCidr: request.podCidr && podCidr, serviceCidr: request.serviceCidr && serviceCidr };
-    const avoided = fixed.podCidr || fixed.serviceCidr || runtime === "none" || spec.isolateNodes ? [] : cidrsUsedByClusters(reserved);
+    const avoided = fixed.podCidr || fixed.serviceCidr || !isRoutedOnMachine(spec) ? [] : cidrsUsedByClusters(reserved);
     return chooseNetworks(fixed, [...usedCidrs, ...avoided], familyOf(podCidr));
   }
   const nodePodCidrs = Array.from({ length: spec.nodes }, (_, i) => podCidrOf(podCidr, i));
@@ -78,8 +78,9 @@ function allocatePort(
   reserved: readonly ClusterAllocation[],
 ): { port: number; notes: string[] } {
   if (stored && spec.port === apiServerPortOf(stored)) {
-    // The load balancer of a highly available cluster outlives the main process, and keeps its port.
-    if ((stored.controlPlanes ?? 1) > 1) return { port: request.port ?? spec.port, notes: [] };
+    // A load balancer, or the control plane in an isolated node, outlives the main process, and keeps its port.
+    if ((stored.controlPlanes ?? 1) > 1 || (stored.isolateNodes && stored.pid !== undefined))
+      return { port: request.port ?? spec.port, notes: [] };
     if (stored.pid !== undefined && (isSupervised(stored) || isRunning(stored))) return { port: spec.port, notes: [] };
   }
   // All API servers of a cluster have the same port.

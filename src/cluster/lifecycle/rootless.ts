@@ -4,12 +4,13 @@ import { tryLockDirectory } from "../../platform/file-lock.ts";
 import { renderChecks } from "../doctor/finding.ts";
 import { installPackages, isolationPackages, packagesByRuntime } from "../doctor/packages.ts";
 import { gatherRootlessFacts, rootlessProblems } from "../doctor/rootless.ts";
+import { hostCidrOf, hostNetwork } from "../hosts/addresses.ts";
 import { userKubeconfigs } from "../kubeconfig/user-config.ts";
 import { freePort } from "../machine/free-port.ts";
 import { ensureSysctl } from "../machine/sysctls.ts";
 import { stopAtShutdown } from "../machine/systemd.ts";
 import { BIND_LOCAL, boundAddress } from "../model/bind-address.ts";
-import type { ClusterFile } from "../model/cluster-file.ts";
+import { type ClusterFile, hasOutdatedNamespaces } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { alreadyStartingError } from "../model/data-dir.ts";
 import { nodeHomes } from "../model/node-layout.ts";
@@ -17,7 +18,14 @@ import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
 import { needsRoot } from "../model/sudo.ts";
 import { isRoot, type Owner, sudoUser } from "../model/user.ts";
 import { cancelRestart } from "../processes/supervisor.ts";
-import { canUseNamespaces, createNamespaces, hasNamespaces, removeNamespaces, runInNamespaces } from "../rootless/namespaces.ts";
+import {
+  canUseNamespaces,
+  createNamespaces,
+  hasNamespaces,
+  removeNamespaces,
+  runInNamespaces,
+  stopNamespacedCluster,
+} from "../rootless/namespaces.ts";
 import { pathsOf } from "../spec/files.ts";
 import { reserveCidrsAndPort } from "./allocate.ts";
 import type { LaunchOptions } from "./launch-options.ts";
@@ -48,7 +56,10 @@ async function prepare(
   request: SpecValues,
   owner?: Owner,
 ): Promise<number> {
-  if (stored?.rootless || stored?.namespaces) await removeNamespaces(dir, stored);
+  if (stored && hasOutdatedNamespaces(stored) && hasNamespaces(stored)) {
+    process.stdout.write("restarting the cluster and its pods, because an earlier release started it\n");
+    await stopNamespacedCluster(dir, stored, undefined);
+  } else if (stored?.rootless || stored?.namespaces) await removeNamespaces(dir, stored);
   else if (stored) await cancelRestart(dir, stored);
   return reserveCidrsAndPort(
     dir,
@@ -57,6 +68,14 @@ async function prepare(
     request,
     owner,
   ).port;
+}
+
+/** Records the isolated nodes' subnet, which the machine does not route. A cluster that has run before keeps its addresses. */
+function allocateNodeAddresses(dir: DataDir): void {
+  const cluster = dir.read()!;
+  const hostCidr = cluster.hostCidr ?? hostCidrOf(cluster, []);
+  const firstNodeIp = cluster.server ? cluster.firstNodeIp : hostNetwork(hostCidr).address(0);
+  if (hostCidr !== cluster.hostCidr || firstNodeIp !== cluster.firstNodeIp) dir.write({ ...cluster, hostCidr, firstNodeIp });
 }
 
 /** Does the machine-wide setup that is not possible inside the cluster's namespaces: bridge netfilter and the shutdown hook. */
@@ -103,6 +122,7 @@ export async function upInNamespaces(dir: DataDir, spec: ResolvedSpec, request: 
   if (!stored) locks.use(lockCreation(dir));
   let code: number | undefined;
   try {
+    if (needsNewNamespaces && spec.isolateNodes) allocateNodeAddresses(dir);
     if (needsNewNamespaces) await createNamespaces(dir, await userPaths(stored, spec, options)).finally(() => locks.dispose());
     if (isRoot()) await prepareAsRoot(dir);
     code = await runInNamespaces(dir.read()!, upCommand(dir.path, innerRequest, options));

@@ -104,9 +104,9 @@ async function tryUp(
   warnings.forEach(report.warn);
   const restartsForUpgrade = upgrade !== undefined && isRunning(stored);
   const detaches = options.detach || restartsForUpgrade;
-  // Preloading overlaps module loading with the node's preflight checks. It gains nothing without a node, or with replicas,
-  // which load the control plane in their own processes.
-  const preloads = detaches && desired.runtime !== "none" && !desired.etcd;
+  // Preloading overlaps module loading with the node's preflight checks. It gains nothing without a node, or with replicas or
+  // isolated nodes, which load the control plane in their own processes.
+  const preloads = detaches && desired.runtime !== "none" && !desired.etcd && !desired.isolateNodes;
   using preloaded = desired.controlPlanes > 1 ? undefined : (spawned ?? (preloads ? preloadDetached(dir, options.verbosity) : undefined));
   if (restartsForUpgrade && options.kubeconfig) checkWritable(options.kubeconfig);
   if (restartsForUpgrade) await checkRestartable(dir, stored, desired);

@@ -41,9 +41,20 @@ export interface ClusterNamespaces {
   cgroup?: string;
   /** The process that keeps them open. */
   holder?: ProcessId | undefined;
+  /** NAMESPACE_LAYOUT of the release that created them. */
+  layout?: number;
 }
 
+/** Changes when a release needs other namespaces or helper processes than the one before. */
+export const NAMESPACE_LAYOUT = 2;
+
 export const namespacesOf = (cluster: ClusterConfig | undefined): ClusterNamespaces => cluster?.rootless ?? cluster?.namespaces ?? {};
+
+/** Whether an earlier release created the cluster's namespaces. This one can only stop such a cluster. */
+export function hasOutdatedNamespaces(cluster: ClusterFile): boolean {
+  const { holder, layout } = namespacesOf(cluster);
+  return holder !== undefined && layout !== NAMESPACE_LAYOUT;
+}
 
 /** The path through which a process outside the cluster's mount namespace reaches that namespace's root directory. */
 export const rootOfNamespaces = (cluster: ClusterFile): string => `/proc/${namespacesOf(cluster).holder!.pid}/root`;
@@ -70,6 +81,11 @@ export interface RunState {
   linkMtu?: number;
   /** The CIDR of the additional nodes' namespaces, once allocated. */
   hostCidr?: string;
+  /**
+   * The first isolated node's address in `hostCidr`. Clusters of releases before format 7 have none, and keep their first node on the
+   * pod bridge and their API server on the machine's port.
+   */
+  firstNodeIp?: string | undefined;
 }
 
 export type ClusterFile = ClusterConfig & { runDir: string } & Partial<RunState>;
@@ -90,3 +106,7 @@ export const joinedAddress = (cluster: Member): string | undefined => cluster.jo
 
 /** Whether the cluster needs root, because it has a node or control plane replicas in network namespaces. */
 export const needsRootToRun = ({ runtime, controlPlanes = 1 }: ClusterFile): boolean => runtime !== "none" || controlPlanes > 1;
+
+/** Whether the machine routes the cluster's CIDRs, so that they can conflict with other networks. */
+export const isRoutedOnMachine = ({ runtime, isolateNodes }: Pick<ClusterSpec, "runtime" | "isolateNodes">): boolean =>
+  runtime !== "none" && !isolateNodes;

@@ -7,7 +7,7 @@ import { isSameValue, specToValues } from "./spec-values.ts";
 import { needsVersionedFormat } from "./upgrade.ts";
 
 /** The newest format that this release reads. */
-export const FORMAT = 6;
+export const FORMAT = 7;
 
 /** The settings that releases with format 1 honor, or can safely ignore. */
 const inFormat1 =
@@ -18,6 +18,8 @@ export const hasPerNodeSettings = ({ isolateNodes, perNode = [] }: ClusterFile):
 
 /** The oldest format that suffices, so that going back to an earlier kubun stays possible where it is safe. */
 export function formatOf(cluster: ClusterFile): number {
+  // An older release would move the first node into the pod CIDR.
+  if (cluster.firstNodeIp) return 7;
   if (hasPerNodeSettings(cluster)) return 6;
   // Releases before format 5 take a bundle of CAs for a damaged CA, and offer to delete it.
   if (cluster.generation || cluster.rotating) return 5;

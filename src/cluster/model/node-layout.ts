@@ -44,7 +44,8 @@ export const firstPodCidrs = ({ podCidr, ipv6 }: Pick<ClusterFile, "podCidr" | "
 export const firstNodeIp = (clusterPodCidr: string): string => nthAddressInCidr(podCidrOf(clusterPodCidr, 0), 1);
 
 /** The first node's InternalIP. */
-export const firstNodeAddress = (cluster: ClusterFile): string => joinedAddress(cluster) ?? cluster.nodeIp ?? firstNodeIp(cluster.podCidr);
+export const firstNodeAddress = (cluster: ClusterFile): string =>
+  joinedAddress(cluster) ?? cluster.nodeIp ?? cluster.firstNodeIp ?? firstNodeIp(cluster.podCidr);
 
 /** The name of kube-proxy's nftables table. Also used as the comment that tags the cluster's rules in the host firewall's tables. */
 export const proxyTable = (clusterId: string) => `kubun-proxy-${clusterId}`;
@@ -83,8 +84,11 @@ export function nodeHome(dir: Directory, cluster: Pick<ClusterFile, "id" | "runD
   return { index, ...dirs, runDir: join(cluster.runDir, `n${index + 1}`), cgroupRoot: `${root}/${name}` };
 }
 
-/** Holds an isolated node's own files. The node's mounts, such as the user's directories, are not visible in it. */
-export const rootDirOf = (home: NodeHome): string => join(home.runtimeDir, "root");
+/** The parent directory of a node's provisioned volumes. */
+export const volumesDirOf = (home: Pick<NodeHome, "dir">): string => join(home.dir, "volumes");
+
+/** Returns the PersistentVolume of a directory in `volumesDirOf`. kind's provisioner appends the PVC's namespace and name. */
+export const volumeNameOf = (directory: string): string => directory.split("_")[0]!;
 
 export const cniConfDirOf = (home: NodeHome): string => join(home.dir, "cni/net.d");
 

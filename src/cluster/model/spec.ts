@@ -122,7 +122,7 @@ export const specSettings = {
     bool(false, "show the components as mirror pods in kube-system, with their health and logs"),
   ),
   kindAddons: clusterSetting("addons.kind", "never", {
-    ...bool(false, "run kind's local-path provisioner, and its pod network if there is no other; the node image sets this"),
+    ...bool(false, "run kind's local-path provisioner, and its pod network if there is no other; kind's clusters have this"),
     hidden: true,
   }),
   registry: clusterSetting("registry.enabled", "restart", registryOptions.registry),

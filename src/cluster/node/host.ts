@@ -1,18 +1,21 @@
-// The host of a node: the first machine, a machine that joined, or a network namespace.
+// The host of a node: the first machine, a machine that joined, a network namespace, or an isolated node.
 
 import { openSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import type { PodNetwork, Uplink } from "../../network/pod-network.ts";
 import type { Component } from "../../platform/component.ts";
 import { unshareHostname } from "../../platform/linux/netns.ts";
+import { machineRoot } from "../../platform/machine-root.ts";
+import { resolveInside } from "../../runtime/images/layer.ts";
 import { uplinkOf } from "../hosts/namespaces.ts";
 import { shareMounts } from "../machine/shared-mounts.ts";
 import { procFile, setSysctl } from "../machine/sysctls.ts";
 import { type MachineUplink, nodeUplink, uplinkTo } from "../machine/uplink.ts";
-import { type ClusterFile, DEFAULT_MTU, rootOfNamespaces } from "../model/cluster-file.ts";
+import { type ClusterFile, DEFAULT_MTU } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { firstNodeAddress, firstPodCidrs, type NodeHome, nodeHome } from "../model/node-layout.ts";
 import { forwarderSocket } from "../rootless/port-protocol.ts";
+import { type RegistryRoute, routeThroughForwarder, routeToMachine } from "./localhost-registries.ts";
 
 /** The node that a host is prepared for. */
 export interface HostedNode {
@@ -29,21 +32,23 @@ export interface Host extends NodeHome {
   readonly owner: ClusterFile["owner"];
   /** The node's InternalIP. */
   readonly address: string;
+  /** Its IPv6 InternalIP in a dual-stack cluster, if the pod network does not provide one. */
+  readonly addressV6?: string | undefined;
   /** The interface that leads to the other nodes. */
   readonly uplink: Uplink;
   /** The interface that leads to another machine's address. Absent in a network namespace, whose machine forwards for it. */
   uplinkTo?(address: string): Promise<MachineUplink | undefined>;
   readonly mtu: number;
-  /** Fixed pod CIDRs for the first node. Its `address` is in the pod CIDR, so the CIDR must be known before the API server starts. */
+  /** Fixed pod CIDRs for the first node. Its `address` may be in the pod CIDR, so the CIDR must be known before the API server starts. */
   readonly podCidrs?: readonly string[];
   /** Networks of other hosts whose traffic leaves through this one. */
   readonly hostNetworks: readonly string[];
   /** For a host that is a network namespace of a machine: a file of the machine's own network namespace. */
   readonly machineNetns?: string;
-  /** For an isolated node: the socket of the cluster's port forwarder. */
-  readonly forwarderSocket?: string;
-  /** For an isolated node: where it finds the machine's root directory. */
-  readonly machineRoot?: string;
+  /** For a host whose loopback is not the machine's: how it reaches a registry there. */
+  readonly routeToMachine?: RegistryRoute;
+  /** Root's home directory, if the host has one of its own. On any other it is the user's, whose logins pods get only on request. */
+  readonly homeDir?: string;
   /** The Docker configuration file of --docker-config. */
   readonly dockerConfig?: string | undefined;
   /** Sets a kernel setting, by its path below /proc/sys, so that `down` can restore it. */
@@ -58,9 +63,8 @@ export const hostBase = (dir: DataDir, cluster: ClusterFile, index: number) => (
   id: cluster.id,
   dataDir: dir.path,
   owner: cluster.owner,
-  dockerConfig: cluster.dockerConfig && resolve(dir.path, cluster.dockerConfig),
+  dockerConfig: cluster.dockerConfig && resolveInside(machineRoot(), resolve(dir.path, cluster.dockerConfig)),
   mtu: cluster.linkMtu ?? DEFAULT_MTU,
-  ...(cluster.isolateNodes && { forwarderSocket: forwarderSocket(cluster.runDir), machineRoot: rootOfNamespaces(cluster) }),
 });
 
 /** The machine on which the cluster was created. `up` has made its bridge, whose address stays when the machine changes networks. */
@@ -68,7 +72,7 @@ export function firstHost(dir: DataDir, cluster: ClusterFile, hostNetworks: read
   return {
     ...hostBase(dir, cluster, 0),
     address: firstNodeAddress(cluster),
-    uplink: { link: uplinkOf(cluster.id, 0) },
+    uplink: { link: uplinkOf(cluster, 0) },
     uplinkTo: (address) => (cluster.nodeIp ? nodeUplink(cluster.nodeIp) : uplinkTo(address)),
     podCidrs: firstPodCidrs(cluster),
     hostNetworks,
@@ -80,20 +84,40 @@ export function firstHost(dir: DataDir, cluster: ClusterFile, hostNetworks: read
   };
 }
 
-/** A network namespace of `up --nodes`, which this process runs in. Its sysctls are per-namespace, so they need no restoring. */
+/** The sysctls of a network namespace need no restoring. */
+const setOwnSysctl = (key: string, value: string): void => writeFileSync(procFile(key), value);
+
+/** A network namespace of `up --nodes`, which this process runs in. */
 export function namespaceHost(dir: DataDir, cluster: ClusterFile, index: number, address: string): Host {
+  // The parent is the main process, which is in the machine's network namespace. Open that now, because the parent may exit first.
+  const machineNetns = `/proc/self/fd/${openSync(`/proc/${process.ppid}/ns/net`, "r")}`;
   return {
     ...hostBase(dir, cluster, index),
     address,
-    uplink: { link: uplinkOf(cluster.id, index) },
+    uplink: { link: uplinkOf(cluster, index) },
     hostNetworks: [],
-    // The parent is the main process, which is in the machine's network namespace. Open that now, because the parent may exit first.
-    machineNetns: `/proc/self/fd/${openSync(`/proc/${process.ppid}/ns/net`, "r")}`,
-    setSysctl: (key, value) => writeFileSync(procFile(key), value),
+    machineNetns,
+    routeToMachine: routeToMachine(machineNetns),
+    setSysctl: setOwnSysctl,
     async prepare({ name }) {
       // Host-network pods have the host's name, by which their clients distinguish nodes.
       unshareHostname(name);
       return [];
     },
+  };
+}
+
+/** An isolated node, which this process runs in. It is ready as it has booted. */
+export function isolatedHost(dir: DataDir, cluster: ClusterFile, index: number, addresses: Pick<Host, "address" | "addressV6">): Host {
+  return {
+    ...hostBase(dir, cluster, index),
+    ...addresses,
+    ...(index === 0 && { podCidrs: firstPodCidrs(cluster) }),
+    uplink: { link: uplinkOf(cluster, index) },
+    hostNetworks: [],
+    routeToMachine: routeThroughForwarder(forwarderSocket(cluster.runDir)),
+    homeDir: "/root",
+    setSysctl: setOwnSysctl,
+    prepare: async () => [],
   };
 }

@@ -3,17 +3,10 @@
 import { parseReference } from "../../api/rules/image-reference.ts";
 import { dockerConfigFiles } from "../../kubelet/images/docker-config.ts";
 import type { KubeletOptions } from "../../kubelet/mod.ts";
-import { resolveInside } from "../../runtime/images/layer.ts";
 import { hostsOf, isConfigured } from "../../runtime/images/registry-hosts.ts";
 import type { NodeCredentials } from "./credentials.ts";
 import type { Host } from "./host.ts";
-import {
-  LocalhostRegistries,
-  type RegistryRoute,
-  routeThroughForwarder,
-  routeToClusterRegistry,
-  routeToMachine,
-} from "./localhost-registries.ts";
+import { LocalhostRegistries, routeToClusterRegistry } from "./localhost-registries.ts";
 import { kubeletDir } from "./paths.ts";
 import type { NodeRuntime } from "./runtime.ts";
 
@@ -31,16 +24,9 @@ function serverOf(domain: string): string {
   }
 }
 
-function routeOf(credentials: NodeCredentials, { forwarderSocket, machineNetns }: Host, firstNode: string): RegistryRoute {
-  if (forwarderSocket) return routeThroughForwarder(forwarderSocket);
-  return machineNetns ? routeToMachine(machineNetns) : routeToClusterRegistry(credentials, firstNode);
-}
-
-/** Only an isolated node has a home directory of its own. On any other it is the user's, whose logins pods get only on request. */
 function loginFilesOf(host: Host): string[] {
-  const { dockerConfig, machineRoot } = host;
-  const usual = dockerConfigFiles(kubeletDir(host), machineRoot === undefined ? undefined : "/root");
-  return dockerConfig === undefined ? usual : [resolveInside(machineRoot ?? "", dockerConfig), ...usual];
+  const usual = dockerConfigFiles(kubeletDir(host), host.homeDir);
+  return host.dockerConfig === undefined ? usual : [host.dockerConfig, ...usual];
 }
 
 export function imageHooks(
@@ -58,8 +44,8 @@ export function imageHooks(
       if (domain === BUILTIN_DOMAIN && kind !== "embedded")
         return { ref: await (await import("../../runtime/containerd/builtin-images.ts")).provideBuiltinImage(runtimeSocket, image) };
       const [, port] = LOCALHOST.exec(serverOf(domain)) ?? [];
-      if (port === undefined || (credentials.nodeName === firstNode && !host.forwarderSocket)) return pull();
-      registries ??= new LocalhostRegistries(routeOf(credentials, host, firstNode));
+      if (port === undefined || (credentials.nodeName === firstNode && !host.routeToMachine)) return pull();
+      registries ??= new LocalhostRegistries(host.routeToMachine ?? routeToClusterRegistry(credentials, firstNode));
       return registries.withForwardedPort(Number(port), pull);
     },
     handleImageRequest: async (method, args) =>

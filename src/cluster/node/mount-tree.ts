@@ -9,8 +9,8 @@ export interface Bind {
   /** The path in the tree. */
   path: string;
   readOnly?: boolean | undefined;
-  /** Mount propagation: "receive" is rslave, "share" propagates both ways, and "omit" is a private, non-recursive bind mount. */
-  submounts?: "receive" | "share" | "omit";
+  /** Mount propagation: "receive" is rslave, and "omit" is a private, non-recursive bind mount. */
+  submounts?: "receive" | "omit";
 }
 
 /** Creates a directory and its parents, whatever the umask. */
@@ -43,11 +43,11 @@ export class MountTree {
     return join(this.ensureDirectory(dirname(path)), basename(path));
   }
 
-  replaceFile(path: string, text: string): void {
+  replaceFile(path: string, text: string, mode = 0o644): void {
     const file = this.prepareEntry(path);
     rmSync(file, { force: true });
-    writeFileSync(file, text, { flag: "wx" });
-    chmodSync(file, 0o644);
+    writeFileSync(file, text, { flag: "wx", mode });
+    chmodSync(file, mode);
   }
 
   mountTmpfs(path: string, mode: number): void {
@@ -59,7 +59,7 @@ export class MountTree {
     makeDirectory(statSync(source).isDirectory() ? target : dirname(target));
     if (!existsSync(target)) writeFileSync(target, "");
     bindMount(source, target, { recursive: submounts !== "omit" });
-    if (submounts !== "share") mount(null, target, null, MountFlag.REC | (submounts === "omit" ? MountFlag.PRIVATE : MountFlag.SLAVE));
+    mount(null, target, null, MountFlag.REC | (submounts === "omit" ? MountFlag.PRIVATE : MountFlag.SLAVE));
     if (readOnly) makeReadOnly(target);
   }
 }

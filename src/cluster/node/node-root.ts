@@ -1,54 +1,46 @@
 // The root directory of an isolated node. It is mounted only in the cluster's namespaces, so that deleting the data
-// directory never descends into a bind mount of the user's files. All its mounts are shared: each process that enters the
-// node gets a mount namespace of its own, and sees the mounts that earlier processes made.
+// directory never descends into a bind mount of the user's files. The node's mount namespace is a slave of these mounts:
+// it receives later ones, and its own stay in the node.
 import { createHash } from "node:crypto";
 import { existsSync, lstatSync, mkdirSync, statSync, symlinkSync } from "node:fs";
 import { join, relative } from "node:path";
-import type { NodePaths } from "../../kubelet/model/node-paths.ts";
+import { isWithin, type NodePaths, type PathMapping } from "../../kubelet/model/node-paths.ts";
 import { readText } from "../../platform/files.ts";
-import { detachAllUnder, detachMount, MountFlag, makeReadOnly, mount, mountsUnder } from "../../platform/linux/mount.ts";
+import { detachAllUnder, detachMount, MountFlag, makeReadOnly, mount } from "../../platform/linux/mount.ts";
 import { createNamespaces, inNamespace, setHostname } from "../../platform/linux/netns.ts";
 import { makePrivateDirectory } from "../../platform/linux/private-directory.ts";
 import { realPath } from "../../platform/real-path.ts";
-import { systemDirectories } from "../../platform/runtime/which.ts";
-import { netnsDir } from "../../runtime/model/layout.ts";
-import { hostNamespace } from "../hosts/namespaces.ts";
+import { LOCAL_PATH_ROOT } from "../../provisioner/volume-types.ts";
+import { netnsDir as containerdNetnsDir } from "../../runtime/containerd/config.ts";
+import { netnsDir as embeddedNetnsDir } from "../../runtime/model/layout.ts";
+import { hostNamespaceFile } from "../hosts/namespaces.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { firstNodeAddress, type NodeHome, nodeHome, nodeName, rootDirOf } from "../model/node-layout.ts";
+import { firstNodeAddress, type NodeHome, nodeName, volumesDirOf } from "../model/node-layout.ts";
+import { mountsOfNode } from "../model/node-mounts.ts";
 import { SpecError } from "../model/spec-error.ts";
 import { machinePath } from "../rootless/machine-paths.ts";
+import { resolvConfOf } from "../rootless/uplink.ts";
 import { type Bind, MountTree, makeDirectory } from "./mount-tree.ts";
 import { kubeletPaths } from "./paths.ts";
-import { embeddedPaths } from "./runtime.ts";
+import { containerdPaths, embeddedPaths } from "./runtime.ts";
 import { environmentPaths, type identityFiles, mountSystem, programPaths } from "./system-files.ts";
 
-/** Holds `root`, and the pinned namespaces `ipc` and `uts`. */
 const baseOf = (index: number): string => `/run/kubun-nodes/${index}`;
 
-const netnsOf = ({ id }: ClusterFile, index: number): string =>
-  index === 0 ? "/proc/self/ns/net" : `/run/netns/${hostNamespace(id, index)}`;
+const treeOf = (index: number): MountTree => new MountTree(join(baseOf(index), "root"));
 
-/** pivot_root(2) moves the old root to a mount that must not be shared. */
-const OLD_ROOT = "/run/.old-root";
-
-const enterScript = `cd "$0"
-(PATH=$PATH:${systemDirectories.join(":")} exec pivot_root . .${OLD_ROOT})
-cd /
-mount -n --make-rprivate ${OLD_ROOT}
-umount -n -l ${OLD_ROOT}
-unset TMPDIR
-exec "$@"`;
-
-/** Wraps a command so that it runs on an isolated node. */
-export function enterNodeCommand(cluster: ClusterFile, index: number): string[] {
-  const base = baseOf(index);
-  const namespaces = [`--net=${netnsOf(cluster, index)}`, `--ipc=${base}/ipc`, `--uts=${base}/uts`];
-  return ["nsenter", ...namespaces, "--", "unshare", "--mount", "--propagation=unchanged", "sh", "-ec", enterScript, join(base, "root")];
+/** What the node's init needs to enter it. */
+export interface NodeRoot {
+  tree: MountTree;
+  /** The files of the node's namespaces. */
+  namespaces: Record<"net" | "ipc" | "uts", string>;
+  /** The kubelet's and the runtime's directories in the data directory, which have to appear at their usual paths too. */
+  aliases: readonly PathMapping[];
 }
 
 function mountBasics(tree: MountTree, netns: string): void {
-  for (const path of ["/home", "/media", "/mnt", "/opt", "/root", "/srv", "/var/lib", "/var/log"]) tree.ensureDirectory(path);
+  for (const path of ["/home", "/media", "/mnt", "/opt", "/proc", "/root", "/srv", "/var/lib", "/var/log"]) tree.ensureDirectory(path);
   for (const path of ["/tmp", "/var/tmp"]) tree.ensureDirectory(path, 0o1777);
   if (!lstatSync(tree.prepareEntry("/var/run"), { throwIfNoEntry: false })) symlinkSync("../run", tree.prepareEntry("/var/run"));
   tree.mountTmpfs("/run", 0o755);
@@ -57,7 +49,7 @@ function mountBasics(tree: MountTree, netns: string): void {
     mount("sysfs", tree.ensureDirectory("/sys"), "sysfs", MountFlag.NOSUID | MountFlag.NODEV | MountFlag.NOEXEC),
   );
   makeReadOnly(tree.resolve("/sys"));
-  for (const path of ["/proc", "/dev", "/sys/fs/cgroup"]) tree.bind({ source: path, path });
+  tree.bind({ source: "/dev", path: "/dev" });
   tree.mountTmpfs("/dev/shm", 0o1777);
 }
 
@@ -67,7 +59,10 @@ function withSearch(resolvConf: string, domains: readonly string[] | undefined):
 }
 
 /** The kubelet keeps directories such as /var/lib/kubelet in the data directory. */
-const pathsOf = (home: NodeHome): NodePaths => kubeletPaths(home, netnsDir(embeddedPaths(home))).paths;
+function pathsOf({ runtime }: ClusterFile, home: NodeHome): NodePaths {
+  return kubeletPaths(home, runtime === "containerd" ? containerdNetnsDir(containerdPaths(home)) : embeddedNetnsDir(embeddedPaths(home)))
+    .paths;
+}
 
 function writeNodeFiles(tree: MountTree, { nodeFiles = [] }: ClusterFile, paths: NodePaths): void {
   for (const { nodePath, content = "" } of nodeFiles) {
@@ -83,29 +78,25 @@ function identityOf(cluster: ClusterFile, name: string, address: string): Record
     "/etc/hostname": `${name}\n`,
     "/etc/hosts": [...hosts, readText("/etc/hosts") ?? "127.0.0.1\tlocalhost\n"].join("\n"),
     "/etc/machine-id": `${createHash("sha256").update(`${cluster.id} ${name}`).digest("hex").slice(0, 32)}\n`,
-    "/etc/resolv.conf": withSearch(readText("/etc/resolv.conf") ?? "", cluster.dnsSearch),
+    "/etc/resolv.conf": withSearch(resolvConfOf(readText("/etc/resolv.conf") ?? ""), cluster.dnsSearch),
   };
 }
 
 /** Mounts the cluster's own files at the paths that they have on the machine, and the user's mounts. */
-function mountMachineFiles(tree: MountTree, dir: DataDir, cluster: ClusterFile, home: NodeHome): void {
-  const paths = pathsOf(home);
-  const userBinds = (cluster.nodeMounts ?? [])
-    .filter(({ node }) => node === undefined || node === nodeName(cluster, home.index))
-    .flatMap(({ hostPath, nodePath, readOnly }) =>
-      // A directory of the kubelet has two paths: pods get the one in the data directory, and programs on the node use the usual one.
-      Array.from(new Set([paths.toPerNodePath(nodePath), nodePath]), (path): Bind => ({ source: machinePath(hostPath), path, readOnly })),
-    );
-  const nodeDirs = new Set([home.dir, home.runtimeDir, home.runDir]);
+function mountMachineFiles(tree: MountTree, dir: DataDir, cluster: ClusterFile, home: NodeHome, paths: NodePaths): void {
+  const userMounts = mountsOfNode(cluster, home.index);
+  for (const { hostPath, isImplied } of userMounts) if (isImplied) makeDirectory(machinePath(hostPath));
+  const userBinds = userMounts.map(
+    ({ hostPath, nodePath, readOnly }): Bind => ({ source: machinePath(hostPath), path: paths.toPerNodePath(nodePath), readOnly }),
+  );
+  const ownDirs = new Set([dir.path, cluster.runDir, home.dir, home.runtimeDir, home.runDir]);
+  // In the data directory, backups and clones find the volumes of kind's provisioner too.
+  const hasOwnVolumes = cluster.kindAddons && !userMounts.some(({ nodePath }) => isWithin(LOCAL_PATH_ROOT, nodePath));
   const binds: Bind[] = [
     ...[...programPaths(), ...environmentPaths()].map((path) => ({ source: path, path, readOnly: true })),
-    ...["/var/lib", "/var/log", "/etc"]
-      .flatMap((parent) => paths.mappingsBelow(parent))
-      .map(({ wellKnownPath, perNodePath }): Bind => ({ source: perNodePath, path: wellKnownPath, submounts: "omit" })),
+    ...(hasOwnVolumes ? [{ source: makeDirectory(volumesDirOf(home), 0o700), path: LOCAL_PATH_ROOT }] : []),
     ...userBinds,
-    ...[dir.path, cluster.runDir].filter((path) => !nodeDirs.has(path)).map((path): Bind => ({ source: path, path, submounts: "omit" })),
-    // `down` stops the pods from outside of the node, and needs their mounts.
-    ...[...nodeDirs].map((path): Bind => ({ source: path, path, submounts: "share" })),
+    ...Array.from(ownDirs, (path): Bind => ({ source: path, path, submounts: "omit" })),
   ];
   for (const bind of binds.sort((a, b) => tree.resolve(a.path).length - tree.resolve(b.path).length)) {
     try {
@@ -117,35 +108,52 @@ function mountMachineFiles(tree: MountTree, dir: DataDir, cluster: ClusterFile, 
   }
 }
 
-/** Mounts the node's root directory, unless an earlier start has. Its network namespace must exist. */
-export async function mountNodeRoot(dir: DataDir, cluster: ClusterFile, index: number, address: string): Promise<void> {
-  const [base, home, name] = [baseOf(index), nodeHome(dir, cluster, index), nodeName(cluster, index)];
-  // The UTS namespace is pinned last, so its mount means that the root is complete.
-  if (mountsUnder(join(base, "uts")).length > 0) return;
-  unmountNodeRoot(home);
+/** Returns false if the path is missing in a directory that the user has mounted read-only. */
+function ensureMountPoint(tree: MountTree, path: string): boolean {
+  try {
+    tree.ensureDirectory(path);
+    return true;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "EROFS") return false;
+    throw error;
+  }
+}
+
+/** Mounts the root directory of a node that does not run. Its network namespace must exist. */
+export async function mountNodeRoot(dir: DataDir, cluster: ClusterFile, home: NodeHome, address: string): Promise<NodeRoot> {
+  const [base, tree, name] = [baseOf(home.index), treeOf(home.index), nodeName(cluster, home.index)];
+  const namespaces = { net: hostNamespaceFile(cluster.id, home.index), ipc: join(base, "ipc"), uts: join(base, "uts") };
   for (const path of [home.dir, home.runtimeDir]) makePrivateDirectory(path);
   mkdirSync(home.runDir, { recursive: true, mode: 0o711 });
+  const paths = pathsOf(cluster, home);
   mount("tmpfs", makeDirectory(base), "tmpfs", 0, "mode=700");
   // Unbindable, so that a recursive bind mount of the machine's / does not include the nodes' root directories.
   mount(null, base, null, MountFlag.UNBINDABLE);
 
-  const tree = new MountTree(join(base, "root"));
-  tree.bind({ source: makeDirectory(realPath(rootDirOf(home))), path: "/", submounts: "omit" });
-  mountBasics(tree, netnsOf(cluster, index));
+  tree.bind({ source: makeDirectory(realPath(join(home.runtimeDir, "root"))), path: "/", submounts: "omit" });
+  mountBasics(tree, namespaces.net);
   await mountSystem(tree, join(home.runtimeDir, "overlays"), dir.path);
   for (const [path, text] of Object.entries(identityOf(cluster, name, address))) tree.replaceFile(path, text);
   // Write the node files before the user's directories are mounted, so that no file on the host is overwritten.
-  writeNodeFiles(tree, cluster, pathsOf(home));
-  mountMachineFiles(tree, dir, cluster, home);
-  tree.mountTmpfs(OLD_ROOT, 0o700);
+  writeNodeFiles(tree, cluster, paths);
+  mountMachineFiles(tree, dir, cluster, home, paths);
   mount(null, tree.root, null, MountFlag.REC | MountFlag.SHARED);
-  mount(null, tree.resolve(OLD_ROOT), null, MountFlag.UNBINDABLE);
-  createNamespaces({ ipc: join(base, "ipc"), uts: join(base, "uts") }, () => setHostname(name));
+  createNamespaces({ ipc: namespaces.ipc, uts: namespaces.uts }, () => setHostname(name));
+  // /var/run is a link to /run.
+  const aliases = paths.mappingsBelow("/").filter(({ wellKnownPath: path }) => !isWithin(path, "/var/run") && ensureMountPoint(tree, path));
+  return { tree, namespaces, aliases };
+}
+
+/** Writes a file on a node that runs. It leaves the paths that the user has mounted alone. */
+export function writeNodeFile(cluster: ClusterFile, index: number, path: string, text: string, mode: number): void {
+  const tree = treeOf(index);
+  const isMounted = mountsOfNode(cluster, index).some(({ nodePath }) => isWithin(tree.resolve(path), tree.resolve(nodePath)));
+  if (!isMounted) tree.replaceFile(path, text, mode);
 }
 
 /** Bind-mounts kubun's files into the node again if they were replaced or moved since its root was mounted. */
 export function remountKubunFiles(index: number): void {
-  const tree = new MountTree(join(baseOf(index), "root"));
+  const tree = treeOf(index);
   for (const path of programPaths().filter((path) => existsSync(path))) {
     const [current, mounted] = [statSync(path), statSync(tree.resolve(path), { throwIfNoEntry: false })];
     if (mounted?.dev === current.dev && mounted.ino === current.ino) continue;
@@ -154,7 +162,4 @@ export function remountKubunFiles(index: number): void {
   }
 }
 
-export function unmountNodeRoot(home: NodeHome): void {
-  // A user's mount in one of the kubelet's directories has propagated to the data directory.
-  for (const path of [baseOf(home.index), join(home.dir, "kubelet"), join(home.dir, "cni")]) detachAllUnder(path);
-}
+export const unmountNodeRoot = (index: number): void => void detachAllUnder(baseOf(index));

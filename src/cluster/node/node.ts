@@ -131,7 +131,7 @@ async function startComponents(
   const cniConfDir = cniConfDirOf(host);
   const updateCniConfig = (uplink?: Uplink) => writeCniConfig(cniConfDir, [...network.plugins(uplink), ...ports]);
   if (isBuiltInNetwork && !network.daemon) updateCniConfig();
-  const sharing = layerSharing(host, host.machineRoot);
+  const sharing = layerSharing(host);
   const overrides = await componentOverrides(settings);
   const [{ Kubelet }, { Felix, failsafePortsFor, ownAddresses }, addons, runtime] = await Promise.all([
     import("../../kubelet/mod.ts"),
@@ -173,7 +173,8 @@ async function startComponents(
       : undefined;
   const nodeLabels = { ...overrides?.kubelet.options.nodeLabels, ...settings.labels };
   // The pod bridge has an IPv6 address from the start. Other pod networks create their interfaces later, or assign no such address.
-  const addressV6 = podCidrV6 && (isBuiltInNetwork && !network.daemon ? nthAddressInCidr(podCidrV6, 1) : kindUplink?.addressV6);
+  const addressV6 =
+    podCidrV6 && (host.addressV6 ?? (isBuiltInNetwork && !network.daemon ? nthAddressInCidr(podCidrV6, 1) : kindUplink?.addressV6));
   const kubelet: InstanceType<typeof Kubelet> = new Kubelet({
     transport: credentials.kubelet,
     nodeName,

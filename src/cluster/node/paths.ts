@@ -6,7 +6,7 @@ import { NodePaths, type PathMapping } from "../../kubelet/model/node-paths.ts";
 import { realPath } from "../../platform/real-path.ts";
 import type { InstalledPluginsOptions } from "../../runtime/cni/installed-plugins.ts";
 import { ensureMountPoint } from "../machine/mount-points.ts";
-import { cniConfDirOf, type NodeHome } from "../model/node-layout.ts";
+import { cniConfDirOf, type NodeHome, volumesDirOf } from "../model/node-layout.ts";
 
 export const kubeletDir = (home: NodeHome): string => join(home.dir, "kubelet");
 const cniBinDir = (home: NodeHome): string => join(home.dir, "cni/bin");
@@ -37,7 +37,7 @@ export function kubeletPaths(
       mapping("/run/netns", netnsDir),
       mapping("/var/run/netns", netnsDir),
     );
-  return { rootDir, paths: new NodePaths(withDirectories(mappings), ensureMountPoint), localVolumesDir: join(home.dir, "volumes") };
+  return { rootDir, paths: new NodePaths(withDirectories(mappings), ensureMountPoint), localVolumesDir: volumesDirOf(home) };
 }
 
 /** How the runtime finds and runs the plugins that pods install. */

@@ -7,6 +7,8 @@ import type { NodeSettings } from "../model/node-settings.ts";
 /** What `up` passes to the process of one of its nodes. */
 export interface NodeProcessFile {
   ip: string;
+  /** See `Host.addressV6`. */
+  ipV6?: string | undefined;
   /** Where the node reaches the API server. */
   server: string;
   settings: NodeSettings;

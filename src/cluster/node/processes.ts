@@ -6,12 +6,11 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { enforceLinkConfig } from "../../network/watcher.ts";
 import type { Component } from "../../platform/component.ts";
 import { urlPort } from "../../platform/url-port.ts";
-import { hostNetwork } from "../hosts/addresses.ts";
-import { ensureHostNamespaces, enterHostCommand } from "../hosts/namespaces.ts";
+import { hostNetwork, hostNetworkOf } from "../hosts/addresses.ts";
+import { ensureHostNamespaces } from "../hosts/namespaces.ts";
 import { nodeLogFile } from "../logs/files.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { hostCidrV6 } from "../model/dual-stack.ts";
 import { podNetwork } from "../model/network-choice.ts";
 import { firstNodeAddress, firstPodCidrs, nodeHome, nodeName } from "../model/node-layout.ts";
 import { type NodeSettings, withOverrides } from "../model/node-settings.ts";
@@ -20,12 +19,14 @@ import type { ComponentStatus } from "../processes/status-socket.ts";
 import type { Progress } from "../progress/progress.ts";
 import { createToken, listTokens } from "../tokens/secrets.ts";
 import { bearerOf } from "../tokens/text.ts";
+import type { NodeHosts } from "./node-hosts.ts";
 import { type NodeProcessFile, nodeFile, processDir } from "./process-file.ts";
 import { registerNode, storedPodCidrs } from "./registration.ts";
 
 export interface NodeProcessOptions {
   /** 0 is the first node, whose certificates the main process has to issue: see `certificateSpecs`. */
   indexes: readonly number[];
+  hosts: NodeHosts;
   /** `cluster.hostCidr` must be set if there is more than one node. */
   settings: NodeSettings;
   server: string;
@@ -41,8 +42,6 @@ export class NodeProcesses implements Component {
   readonly #options: NodeProcessOptions;
   readonly #group: ProcessGroup;
   readonly #tokens = new Map<number, string>();
-  /** Loaded only for isolated nodes. */
-  #roots: typeof import("./node-root.ts") | undefined;
   #unwatch: (() => Promise<void>) | undefined;
 
   constructor(dir: DataDir, cluster: ClusterFile, options: NodeProcessOptions) {
@@ -54,15 +53,12 @@ export class NodeProcesses implements Component {
       command: "node",
       indexes: options.indexes,
       name: (index) => nodeName(cluster, index),
-      commandPrefix: (index) => this.#roots?.enterNodeCommand(cluster, index) ?? (index === 0 ? [] : enterHostCommand(cluster.id, index)),
+      commandPrefix: (index) => options.hosts.enterCommand(index),
       runDir: (index) => processDir(dir, cluster, index),
       logFile: nodeLogFile,
       verbosity: options.verbosity,
       settings: (index) => ({ file: nodeFile(cluster, index), content: this.#processFile(index) }),
-      prepare: (index) => {
-        mkdirSync(nodeHome(dir, cluster, index).dir, { recursive: true, mode: 0o700 });
-        this.#roots?.remountKubunFiles(index);
-      },
+      prepare: (index) => void mkdirSync(nodeHome(dir, cluster, index).dir, { recursive: true, mode: 0o700 }),
     });
   }
 
@@ -75,9 +71,8 @@ export class NodeProcesses implements Component {
     const workers = indexes.filter((index) => index > 0);
     if (workers.length > 0) await Promise.all([this.#makeHosts(workers), this.#findTokens(workers)]);
     else if (this.#cluster.perNode?.[0]?.labels) await this.#register(0);
-    if (this.#cluster.isolateNodes) this.#roots = await import("./node-root.ts");
     const startOne = async (index: number): Promise<void> => {
-      await this.#roots?.mountNodeRoot(this.#dir, this.#cluster, index, this.#processFile(index).ip);
+      await this.#options.hosts.boot(index);
       await this.#group.adopt(index);
       await this.#group.start(index, progress);
     };
@@ -110,15 +105,14 @@ export class NodeProcesses implements Component {
   async #makeHosts(workers: readonly number[]): Promise<void> {
     const { settings } = this.#options;
     const cluster = this.#cluster;
-    await this.#register(0);
     const hosts = [];
-    for (const index of workers) {
+    for (const index of [0, ...workers]) {
       const [podCidr, podCidrV6] = await this.#register(index);
       hosts.push({ index, podCidr, podCidrV6 });
     }
     const wiring = await ensureHostNamespaces(
       cluster,
-      hostNetwork(settings.cluster.hostCidr!, hostCidrV6(cluster.ipv6)),
+      hostNetworkOf(cluster, settings.cluster.hostCidr!),
       hosts,
       await podNetwork(cluster),
     );
@@ -143,10 +137,12 @@ export class NodeProcesses implements Component {
     const { server } = this.#options;
     const settings = withOverrides(this.#options.settings, this.#cluster.perNode?.[index]);
     const { hostCidr } = settings.cluster;
-    if (index === 0) return { ip: firstNodeAddress(this.#cluster), server, settings, hostNetworks: hostCidr ? [hostCidr] : [] };
+    const ipV6 = this.#cluster.firstNodeIp && hostNetworkOf(this.#cluster, hostCidr!).v6?.address(index);
+    if (index === 0) return { ip: firstNodeAddress(this.#cluster), ipV6, server, settings, hostNetworks: hostCidr ? [hostCidr] : [] };
     const { address, gateway } = hostNetwork(hostCidr!);
     return {
       ip: address(index),
+      ipV6,
       server: `https://${joinHostPort(gateway, urlPort(server))}`,
       settings,
       token: this.#tokens.get(index),

@@ -1,15 +1,13 @@
-import { lstatSync, unlinkSync } from "node:fs";
 import { join } from "node:path";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { removeAllHostPorts } from "../../runtime/cni/hostport.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { podNetwork } from "../model/network-choice.ts";
-import { type NodeHome, rootDirOf } from "../model/node-layout.ts";
+import type { NodeHome } from "../model/node-layout.ts";
 import { containerdPaths, containerdPlugins, embeddedPaths } from "./runtime.ts";
 
 /** Kills a node's containers and removes their runtime and kubelet state. */
 export async function removeContainers(home: NodeHome, cluster: ClusterFile): Promise<void> {
-  if (cluster.isolateNodes) (await import("./node-root.ts")).unmountNodeRoot(home);
   const { removeAllPods } = await import("../../kubelet/mod.ts");
   const rootDir = join(home.dir, "kubelet");
   if (cluster.runtime === "containerd") {
@@ -25,20 +23,15 @@ export async function removeContainers(home: NodeHome, cluster: ClusterFile): Pr
     const { removeAll } = await import("../../runtime/mod.ts");
     const { root, runDir } = embeddedPaths(home);
     const { teardownPlugins: cniPrograms } = await podNetwork(cluster);
-    const nodeRoot = cluster.isolateNodes ? rootDirOf(home) : undefined;
     await removeAll({
       root,
       runDir,
-      nodeRoot,
       clusterId: cluster.id,
       cniPrograms,
       cgroupParent: home.index > 0 ? home.cgroupRoot : undefined,
     });
   }
   const external = cluster.runtime === "external" ? { runtimeEndpoint: cluster.runtimeEndpoint, cgroupRoot: home.cgroupRoot } : {};
-  const podsDir = join(rootDir, "pods");
-  // A link that was made on an isolated node would lead to the machine's files here.
-  if (cluster.isolateNodes && lstatSync(podsDir, { throwIfNoEntry: false })?.isSymbolicLink()) unlinkSync(podsDir);
   await removeAllPods({ rootDir, ...external });
   // No pod remains that could hold one of these addresses.
   await removeTree(join(home.dir, "cni/ipam"));

@@ -59,7 +59,6 @@ export type RuntimeSpec = NodeHome & {
   cniConfDir: string;
   runtime: RuntimeKind;
   externalEndpoint: string;
-  machineRoot?: string;
   sharing?: SharingOptions;
 };
 
@@ -116,7 +115,6 @@ export async function makeRuntime(
       sharing: spec.sharing,
       clusterId: spec.clusterId,
       cgroupParent: spec.cgroupRoot,
-      machineRoot: spec.machineRoot,
       hostPathOf: (path) => nodePaths.toPerNodePath(path),
     }),
   };

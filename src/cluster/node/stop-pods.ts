@@ -18,11 +18,15 @@ export interface PodStopOptions {
   onWaiting?(text: string): void;
 }
 
+export function hasPods(home: NodeHome): boolean {
+  const pods = join(home.dir, "kubelet/pods");
+  return existsSync(pods) && readdirSync(pods).length > 0;
+}
+
 /** Stops one node's pods. The node's runtime exited with the cluster's process, so this starts it temporarily. */
-async function stopNodePods(home: NodeHome, cluster: ClusterFile, options: PodStopOptions): Promise<void> {
+export async function stopNodePods(home: NodeHome, cluster: ClusterFile, options: PodStopOptions): Promise<void> {
+  if (!hasPods(home)) return;
   const rootDir = join(home.dir, "kubelet");
-  const pods = join(rootDir, "pods");
-  if (!existsSync(pods) || readdirSync(pods).length === 0) return;
   const { terminatePods } = await import("../../kubelet/mod.ts");
   const { endpoint, component } = await makeRuntime(
     {

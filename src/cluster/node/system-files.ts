@@ -13,7 +13,7 @@ import { isRootless } from "../model/user.ts";
 import { type MountTree, makeDirectory } from "./mount-tree.ts";
 
 const systemDirs: readonly string[] = [
-  ...["/usr", "/etc", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/opt/cni/bin"],
+  ...["/usr", "/etc", "/bin", "/sbin", "/lib", "/lib32", "/lib64"],
   // NixOS keeps its programs here, and SUSE its CAs.
   ...["/nix", "/run/current-system", "/var/lib/ca-certificates"],
 ];
@@ -23,6 +23,9 @@ const systemDirs: readonly string[] = [
  * rootless overlay cannot copy up directories that root owns.
  */
 const writableInUsr: readonly string[] = ["bin", "sbin", "lib", "libexec", "share", "src", "local/bin"];
+
+const KUBERNETES_DIR = "/etc/kubernetes";
+const CNI_BIN_DIR = "/opt/cni/bin";
 
 /** The files that differ between nodes. */
 export const identityFiles = ["/etc/hostname", "/etc/hosts", "/etc/machine-id", "/etc/resolv.conf"] as const;
@@ -71,6 +74,13 @@ export async function mountSystem(tree: MountTree, layersDir: string, dataDir: s
       }
     } else if (!lstatSync(tree.prepareEntry(dir), { throwIfNoEntry: false })) symlinkSync(readlinkSync(dir), tree.prepareEntry(dir));
   }
+  // The machine may be a node of another cluster, whose static pods and keys are not this node's.
+  if (existsSync(KUBERNETES_DIR))
+    tree.bind({ source: makeDirectory(join(layersDir, "kubernetes")), path: KUBERNETES_DIR, submounts: "omit" });
+  tree.ensureDirectory(join(KUBERNETES_DIR, "manifests"));
+  // The node's /opt/cni/bin is for the plugins that pods install, so the machine's go to another directory that the runtime searches.
+  const pluginDir = ["/usr/libexec/cni", "/usr/lib/cni"].find((path) => !existsSync(path));
+  if (pluginDir && existsSync(CNI_BIN_DIR)) tree.bind({ source: CNI_BIN_DIR, path: pluginDir, readOnly: true });
 }
 
 /** kubun's files, outermost first. */

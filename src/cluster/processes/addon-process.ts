@@ -15,20 +15,22 @@ export interface AddonProcessOptions {
   /** JSON for the program. */
   settings: object;
   verbosity: number;
+  /** Returns the command that enters the first node. */
+  commandPrefix(): string[];
 }
 
 export class AddonProcess implements Component {
   readonly name: string;
   readonly #group: ProcessGroup;
 
-  constructor({ name, dir, runDir, settings, verbosity }: AddonProcessOptions) {
+  constructor({ name, dir, runDir, settings, verbosity, commandPrefix }: AddonProcessOptions) {
     this.name = name;
     this.#group = new ProcessGroup({
       dir,
       command: `addon ${name}`,
       indexes: [0],
       name: () => "",
-      commandPrefix: () => [],
+      commandPrefix,
       runDir: () => addonRunDir(runDir, name),
       logFile: () => MAIN_LOG,
       verbosity,

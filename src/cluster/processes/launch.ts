@@ -11,6 +11,12 @@ export const DATA_DIR_FLAG_PREFIX = "--data-dir=";
 /** The log of the main process, the first node and the add-ons. */
 export const MAIN_LOG = "log/kubun.log";
 
+/**
+ * $0 of a shell that waits for a command. A process can enter a PID namespace only by forking, so a command prefix that does so stays
+ * as the parent. Its command line includes that of its child.
+ */
+export const WAITING_SHELL = "kubun-wait";
+
 /** The commands that run such processes: `kubun node --data-dir=… --index=…`. */
 export type GroupCommand = "node" | "control-plane" | "balancer" | "addon" | `addon ${string}`;
 

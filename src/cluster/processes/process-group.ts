@@ -7,6 +7,7 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { writeAtomic } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { identifyProcess, isProcessAlive, type ProcessId } from "../../platform/process.ts";
+import { ownPidOf } from "../../platform/process-table.ts";
 import { programFingerprint } from "../../platform/program-files.ts";
 import { isSamePath } from "../../platform/real-path.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
@@ -15,7 +16,7 @@ import type { DataDir } from "../model/data-dir.ts";
 import type { DetachedMessage, Progress } from "../progress/progress.ts";
 import { BACKOFF_RESET_UPTIME, CRASH_LOOP_THRESHOLD, restartDelay } from "./back-off.ts";
 import { findProcesses, terminateProcesses } from "./find.ts";
-import { DATA_DIR_FLAG_PREFIX, type GroupCommand, launch } from "./launch.ts";
+import { DATA_DIR_FLAG_PREFIX, type GroupCommand, launch, WAITING_SHELL } from "./launch.ts";
 import { type ComponentStatus, fetchComponents, reconnectComponents } from "./status-socket.ts";
 
 const log = logger("kubun");
@@ -51,7 +52,7 @@ export interface ProcessGroupOptions {
   indexes: readonly number[];
   /** The display name. */
   name(index: number): string;
-  /** A command prefix, for example to enter a network namespace. */
+  /** A command prefix, for example to enter a network namespace. If it throws, a restart is tried again later. */
   commandPrefix(index: number): string[];
   /** The directory of the status socket. */
   runDir(index: number): string;
@@ -66,17 +67,21 @@ export interface ProcessGroupOptions {
   code?(): string;
 }
 
+/** Receives a process's startup steps and problems. */
+export type StepReceiver = Pick<Progress, "step" | "recordProblem">;
+
 interface Child {
   /** Undefined if spawning failed. */
   process: ProcessId | undefined;
+  /** Whether `process` is the WAITING_SHELL, because its child has not been looked up yet. */
+  isBehindShell?: boolean;
   since: number;
   /** Resolves when the process is ready, and rejects if it exits first. */
   serving: PromiseWithResolvers<void>;
   isReady?: boolean;
   /** The startup error that the process reported. */
   failure?: Extract<DetachedMessage, { type: "failed" }>;
-  /** Receives the process's startup steps. */
-  progress?: Progress | undefined;
+  progress?: StepReceiver | undefined;
 }
 
 /** The exits of one process since it was last stable. */
@@ -101,7 +106,7 @@ export class ProcessGroup {
   }
 
   /** Starts a process that was not adopted. Resolves once it is serving, and rejects if it fails. */
-  async start(index: number, progress?: Progress): Promise<void> {
+  async start(index: number, progress?: StepReceiver): Promise<void> {
     const child = this.#children.get(index) ?? this.#spawn(index);
     child.progress = progress;
     await child.serving.promise;
@@ -116,6 +121,13 @@ export class ProcessGroup {
     const { dir, command, runDir } = this.#options;
     if (!existsSync(runDir(index))) return [];
     return processesOf(dir, command).flatMap((p) => (p.index === index ? [p.process] : []));
+  }
+
+  /** Returns the process that runs the command, or else the shell that is about to start it. */
+  #processOf(index: number, child: Child): ProcessId | undefined {
+    const [found] = child.isBehindShell ? this.#findProcesses(index) : [];
+    if (found) [child.process, child.isBehindShell] = [found, false];
+    return child.process;
   }
 
   /** The current settings of a process, with fingerprints of its code and CA. */
@@ -135,7 +147,7 @@ export class ProcessGroup {
     const hasSameSettings = existsSync(file) && readFileSync(file, "utf8") === text;
     const statuses =
       hasSameSettings && found.length === 1 ? await reconnectComponents(this.#options.runDir(index), ADOPT_TIMEOUT).catch(() => []) : [];
-    if (!statuses.some((row) => row.pid === first.pid)) {
+    if (!statuses.some((row) => row.pid === ownPidOf(first.pid))) {
       await terminateProcesses(found, GRACE_PERIOD);
       return false;
     }
@@ -175,7 +187,11 @@ export class ProcessGroup {
   async #fetchStatuses(index: number): Promise<ComponentStatus[]> {
     const { command, runDir } = this.#options;
     try {
-      const statuses = await fetchComponents(runDir(index));
+      const reported = await fetchComponents(runDir(index));
+      const child = this.#children.get(index);
+      // A process in an isolated node knows only its PID there.
+      const pid = child && this.#processOf(index, child)?.pid;
+      const statuses = reported.map((row) => ({ ...row, pid: row.pid && (pid ?? 0) }));
       this.#lastStatuses.set(index, statuses);
       return statuses;
     } catch (e) {
@@ -201,7 +217,7 @@ export class ProcessGroup {
     this.#stopping = true;
     for (const timer of this.#restarts.values()) clearTimeout(timer);
     for (const { reject } of this.#pendingReadiness.values()) reject(new Error("stopped before it was ready"));
-    const processes = [...this.#children.values()].flatMap((c) => c.process ?? []);
+    const processes = [...this.#children].flatMap(([index, child]) => this.#processOf(index, child) ?? []);
     await terminateProcesses(processes, GRACE_PERIOD);
   }
 
@@ -211,10 +227,12 @@ export class ProcessGroup {
     const settings = this.#settings(index);
     writeAtomic(settings.file, settings.text, 0o600);
     prepare(index);
+    const prefix = commandPrefix(index);
     const file = dir.file(logFile(index));
-    const process = launch({ dir, command, index, verbosity, commandPrefix: commandPrefix(index), logFile: logFile(index) });
+    const process = launch({ dir, command, index, verbosity, commandPrefix: prefix, logFile: logFile(index) });
     const child: Child = {
       process: process.pid === undefined ? undefined : identifyProcess(process.pid),
+      isBehindShell: prefix.includes(WAITING_SHELL),
       since: performance.now(),
       serving: this.#pendingReadiness.get(index) ?? Promise.withResolvers(),
     };
@@ -246,6 +264,7 @@ export class ProcessGroup {
     else if (message.type === "failed") child.failure = message;
     else if (message.type === "ready") {
       if (message.rows) this.#lastStatuses.set(index, message.rows);
+      this.#processOf(index, child);
       child.isReady = true;
       child.progress = undefined;
       child.serving.resolve();
@@ -323,7 +342,8 @@ function allProcessesOf(dir: DataDir): ClusterProcess[] {
   return findProcesses((args) => {
     const at = args.findIndex((arg) => arg.startsWith(DATA_DIR_FLAG_PREFIX));
     const index = /^--index=(\d+)$/.exec(args[at + 1] ?? "")?.[1];
-    if (at < 1 || !index || !isSamePath(args[at]!.slice(DATA_DIR_FLAG_PREFIX.length), dir.path)) return undefined;
+    if (at < 1 || !index || args.includes(WAITING_SHELL) || !isSamePath(args[at]!.slice(DATA_DIR_FLAG_PREFIX.length), dir.path))
+      return undefined;
     return { command: args[at - 2] === "addon" ? `addon ${args[at - 1]}` : args[at - 1]!, index: Number(index) };
   });
 }

@@ -1,9 +1,13 @@
 // The cgroup that holds all processes of a rootless cluster. It is a delegated scope of the user's
 // systemd, or a child of the cgroup that KUBUN_CGROUP names. For root, it is a child of the root cgroup.
 //
-//   host/        the network helper and the port forwarder
-//   node/        what the node sees as the root
-//     init/      the cluster's own processes
+//   host/                 the network helper and the port forwarder
+//   node/                 what the cluster sees as the root
+//     init/               the cluster's own processes
+//     kubun-ID-nodeN/     what an isolated node sees as the root
+//       init/             its init, kubelet and container runtime
+//       control-plane/    on the first node, so that starting many pods does not starve the API server
+//       addons/           on the first node: DNS, the gateway and the registry
 import { chmodSync, existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { readText } from "../../platform/files.ts";
@@ -66,13 +70,31 @@ export function firstProcessCommand(clusterId: string, argv: readonly string[]):
   return launchScript(execLine(argv), configuredCgroupParent() ? undefined : scope);
 }
 
+/** Shell commands with which a script moves itself to a cgroup. */
+export const joinCgroupCommands = (group: string): string[] =>
+  Array.from(new Set(cgroupDirs(group)), (dir) => `echo 0 >${shellQuote(join(dir, "cgroup.procs"))}`);
+
+const CGROUP_ROOT = "/sys/fs/cgroup";
+
+/** Shell commands that mount the machine's hierarchies again, so that they begin at the root of a new cgroup namespace. */
+export function mountCgroupsCommands(): string[] {
+  const { version, hierarchies } = cgroups();
+  if (version === 2) return [`mount -n -t cgroup2 cgroup2 ${CGROUP_ROOT}`];
+  const visible = [...new Map(hierarchies.map((hierarchy) => [hierarchy.mountPoint, hierarchy])).values()];
+  const mounts = visible.map(({ mountPoint, controllers }) => {
+    const names = controllers.filter((name) => !name.startsWith("release_agent=")).join();
+    return `mount -n -t ${names ? `cgroup -o ${names}` : "cgroup2"} cgroup ${shellQuote(mountPoint)}`;
+  });
+  const mountPoints = visible.map(({ mountPoint }) => shellQuote(mountPoint));
+  return [`mount -n -t tmpfs -o mode=755 tmpfs ${CGROUP_ROOT}`, `mkdir -p ${mountPoints.join(" ")}`, ...mounts];
+}
+
 /**
  * Runs a script in one of a cluster's cgroups. A user may move a process only within the delegated cgroup subtree,
  * so systemd-run first moves the process out of the login session's cgroup.
  */
 export function commandInCgroup(group: string, child: string, script: string): SpawnCommand {
-  const moves = cgroupDirs(join(group, child)).map((dir) => `echo 0 >${shellQuote(join(dir, "cgroup.procs"))}`);
-  return launchScript([...moves, script].join("\n"), isScope(group) ? [] : undefined);
+  return launchScript([...joinCgroupCommands(join(group, child)), script].join("\n"), isScope(group) ? [] : undefined);
 }
 
 /** The cgroup of a cluster whose first process has this ID. */
@@ -95,14 +117,21 @@ export function createClusterCgroup(group: string): void {
   writeFileSync(join(cpuset, "cgroup.clone_children"), "1");
 }
 
+export function createOpenCgroup(group: string): void {
+  createCgroup(group);
+  // Whatever the umask, containers that are not root have to reach their cgroups below it.
+  for (const dir of cgroupDirs(group)) chmodSync(dir, 0o755);
+}
+
 /** Moves the only process of a cgroup to a new child, so that the cgroup can pass its controllers on. */
 export function moveToChildCgroup(group: string, child: string, pid: number): void {
-  createCgroup(join(group, child));
-  for (const dir of cgroupDirs(join(group, child))) {
-    // Whatever the umask, containers that are not root have to reach their cgroups below it.
-    chmodSync(dir, 0o755);
-    writeFileSync(join(dir, "cgroup.procs"), String(pid));
-  }
+  createOpenCgroup(join(group, child));
+  for (const dir of cgroupDirs(join(group, child))) writeFileSync(join(dir, "cgroup.procs"), String(pid));
+  passOnControllers(group);
+}
+
+/** Enables all controllers for the children of a cgroup that has no process of its own. */
+export function passOnControllers(group: string): void {
   if (cgroups().version === 1) return;
   const names = controllersOf(group).map((name) => `+${name}`);
   writeFileSync(join(cgroupDir("", group)!, "cgroup.subtree_control"), names.join(" "));

@@ -1,12 +1,14 @@
 // The host side of port forwarding: listens on host ports, and relays connections into a rootless cluster. See port-protocol.ts.
 import { once } from "node:events";
 import { rmSync } from "node:fs";
-import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
+import { connect, createServer, type Socket } from "node:net";
+import type { Listener } from "../../dns/listener.ts";
 import { readJson, writeAtomic } from "../../platform/files.ts";
+import { logger } from "../../platform/log.ts";
 import { splice } from "../../platform/splice.ts";
-import { listenForDatagrams } from "./datagrams.ts";
+import { relayDatagrams } from "./datagrams.ts";
 import {
-  type Address,
+  type DnsRequest,
   dialerSocket,
   type Forward,
   type ForwardRequest,
@@ -15,14 +17,18 @@ import {
   jsonLine,
   type ListenErrors,
   type LoopbackRequest,
+  nodeHostsFile,
   readJsonLine,
 } from "./port-protocol.ts";
+import { openRelayPort, type RelayPort } from "./relay-port.ts";
+
+const LOOPBACK = "127.0.0.1";
 
 const keyOf = ({ from, to }: Forward): string => `${from.host} ${from.port} ${to.host} ${to.port} ${to.protocol}`;
 
 interface OpenPort {
   forward: Forward;
-  server: { close(): void };
+  server: RelayPort;
 }
 
 export class Forwarder {
@@ -31,6 +37,8 @@ export class Forwarder {
   readonly #open = new Map<string, Map<string, OpenPort>>();
   readonly #control = createServer({ allowHalfOpen: true }, (socket) => void this.#handleRequest(socket));
   #applyQueue: Promise<unknown> = Promise.resolve();
+  /** The cluster's view of the machine's DNS servers. It starts with the first query. */
+  #dns: Promise<Listener> | undefined;
 
   constructor(runDir: string) {
     this.#runDir = runDir;
@@ -43,14 +51,16 @@ export class Forwarder {
     await once(this.#control.listen(forwarderSocket(this.#runDir)), "listening");
   }
 
-  stop(): void {
+  async stop(): Promise<void> {
     this.#control.close();
     for (const open of this.#open.values()) for (const { server } of open.values()) server.close();
+    await (await this.#dns)?.close();
   }
 
   async #handleRequest(socket: Socket): Promise<void> {
     try {
-      const request = await readJsonLine<ForwardRequest | LoopbackRequest>(socket);
+      const request = await readJsonLine<ForwardRequest | LoopbackRequest | DnsRequest>(socket);
+      if ("dns" in request) return await this.#connectToDns(socket, request);
       if ("loopbackPort" in request) return await connectToLoopback(socket, request.loopbackPort);
       const applied = this.#applyQueue.then(() => this.#apply(request));
       this.#applyQueue = applied.catch(() => undefined);
@@ -84,20 +94,18 @@ export class Forwarder {
 
   async #listen(forward: Forward): Promise<OpenPort> {
     const from = { ...forward.from, port: forward.openPort ?? forward.from.port };
-    const dial = (): Socket => {
-      const dialer = connect({ path: dialerSocket(this.#runDir), allowHalfOpen: true });
-      dialer.write(jsonLine(forward.to));
-      return dialer;
-    };
-    const server = await (from.protocol === "UDP" ? listenForDatagrams : listenForConnections)(from, dial);
-    return { forward: { ...forward, openPort: (server.address() as AddressInfo).port }, server };
+    const server = await openRelayPort(from, dialerSocket(this.#runDir), forward.to);
+    return { forward: { ...forward, openPort: server.port }, server };
   }
-}
 
-async function listenForConnections({ host, port }: Address, dial: () => Socket): Promise<Server> {
-  const server = createServer({ allowHalfOpen: true, noDelay: true }, (client) => splice(client, dial()));
-  await once(server.listen({ host, port }), "listening");
-  return server;
+  async #connectToDns(client: Socket, { dns: protocol }: DnsRequest): Promise<void> {
+    this.#dns ??= import("../../dns/forwarding-server.ts").then(({ openForwardingServer }) =>
+      openForwardingServer(LOOPBACK, "/etc/resolv.conf", logger("kubun"), nodeHostsFile(this.#runDir)),
+    );
+    const server = { host: LOOPBACK, port: (await this.#dns).port };
+    if (protocol === "UDP") relayDatagrams(client, server);
+    else splice(client, connect({ ...server, allowHalfOpen: true }));
+  }
 }
 
 async function connectToLoopback(client: Socket, port: number): Promise<void> {
@@ -107,7 +115,7 @@ async function connectToLoopback(client: Socket, port: number): Promise<void> {
     return socket;
   };
   try {
-    const server = await dial("127.0.0.1").catch(() => dial("::1"));
+    const server = await dial(LOOPBACK).catch(() => dial("::1"));
     client.write(jsonLine({}));
     splice(client, server);
   } catch (error) {

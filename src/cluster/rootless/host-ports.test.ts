@@ -1,20 +1,24 @@
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { createSocket } from "node:dgram";
+import { Resolver } from "node:dns/promises";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer, type Server } from "node:net";
 import { readJson } from "../../platform/files.ts";
 import { freePort } from "../../testing/ports.ts";
 import { routeThroughForwarder } from "../node/localhost-registries.ts";
+import { Dialer } from "./dialer.ts";
 import { Forwarder } from "./forwarder.ts";
 import { HostPorts } from "./host-ports.ts";
-import { type ForwardRequest, forwarderSocket, forwardsFile } from "./port-protocol.ts";
+import { type ForwardRequest, forwarderSocket, forwardsFile, nodeHostsFile } from "./port-protocol.ts";
 
 const HOST = "127.0.0.1";
 
 let dir: string;
 let forwarder: Forwarder;
+let dialer: Dialer;
+let dnsPort: number;
 let ports: HostPorts;
 let echo: Server;
 
@@ -22,14 +26,15 @@ beforeEach(async () => {
   // tmpdir() may be too long for a socket's path.
   dir = mkdtempSync("/tmp/kubun-ports-");
   forwarder = new Forwarder(dir);
+  dnsPort = freePort();
+  dialer = new Dialer({ runDir: dir, dns: { host: HOST, port: dnsPort } });
   ports = new HostPorts(dir, HOST);
   echo = createServer({ allowHalfOpen: true }, (socket) => void socket.pipe(socket));
-  await Promise.all([forwarder.start(), ports.start(), once(echo.listen(0, HOST), "listening")]);
+  await Promise.all([forwarder.start(), dialer.start(), once(echo.listen(0, HOST), "listening")]);
 });
 afterEach(async () => {
-  forwarder.stop();
   echo.close();
-  await ports.stop();
+  await Promise.all([forwarder.stop(), dialer.stop(), ports.stop()]);
   rmSync(dir, { recursive: true, force: true });
 });
 
@@ -65,10 +70,28 @@ test("a client is disconnected if the target refuses", async () => {
 test("a new forwarder reopens its predecessor's ports", async () => {
   const port = freePort();
   await ports.publish("a", forward(port));
-  forwarder.stop();
+  await forwarder.stop();
   forwarder = new Forwarder(dir);
   await forwarder.start();
   expect(String(await exchange(port, Buffer.from("again")))).toBe("again");
+});
+
+test("a client waits while the dialer restarts", async () => {
+  const port = freePort();
+  await ports.publish("a", forward(port));
+  await dialer.stop();
+  const client = connect({ host: HOST, port, allowHalfOpen: true }).end("patient");
+  await once(client, "connect");
+  dialer = new Dialer({ runDir: dir, dns: { host: HOST, port: freePort() } });
+  await dialer.start();
+  expect((await Array.fromAsync(client)).join("")).toBe("patient");
+});
+
+test("the cluster's DNS server knows the nodes' names", async () => {
+  writeFileSync(nodeHostsFile(dir), "100.64.0.2 kind-worker\n");
+  const resolver = new Resolver();
+  resolver.setServers([`${HOST}:${dnsPort}`]);
+  expect(await resolver.resolve4("kind-worker")).toEqual(["100.64.0.2"]);
 });
 
 test("each UDP client gets the replies to its own datagrams, whole", async () => {

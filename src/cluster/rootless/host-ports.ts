@@ -1,19 +1,16 @@
-// The in-cluster side of port forwarding: asks the forwarder to open host ports, and dials their targets. See port-protocol.ts.
-import { once } from "node:events";
-import { rmSync } from "node:fs";
-import { connect, createServer, type Socket } from "node:net";
+// Asks the port forwarder to open host ports for the cluster. See port-protocol.ts.
+import { connect } from "node:net";
 import type * as core from "../../api/gen/core/v1.ts";
 import { Informer } from "../../client/informer.ts";
 import { pods, services } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { hostPortsOf } from "../../gateway/model/host-ports.ts";
 import type { Component } from "../../platform/component.ts";
-import { splice } from "../../platform/splice.ts";
-import { relayDatagrams } from "./datagrams.ts";
-import { type Address, dialerSocket, type Forward, forwarderSocket, jsonLine, type ListenErrors, readJsonLine } from "./port-protocol.ts";
+import { type Forward, forwarderSocket, jsonLine, type ListenErrors, readJsonLine } from "./port-protocol.ts";
 
 /** Milliseconds between attempts to open a port that is taken. */
 const RETRY_INTERVAL = 5000;
+const MAX_LISTED_PORTS = 5;
 
 const nodePortsOf = ({ spec }: core.Service): number[] =>
   (spec.ports ?? []).flatMap(({ nodePort, protocol = "TCP" }) => (nodePort && protocol === "TCP" ? [nodePort] : []));
@@ -23,7 +20,6 @@ export class HostPorts implements Component {
   /** The machine's address on which the API server, node ports and host ports are opened. */
   readonly address: string;
   readonly #runDir: string;
-  readonly #dialer = createServer({ allowHalfOpen: true }, (socket) => void this.#dial(socket));
   readonly #informers: Pick<Informer<never>, "stop">[] = [];
   #retry: ReturnType<typeof setTimeout> | undefined;
   #syncing: Promise<void> = Promise.resolve();
@@ -35,10 +31,7 @@ export class HostPorts implements Component {
     this.address = address;
   }
 
-  async start(): Promise<void> {
-    rmSync(dialerSocket(this.#runDir), { force: true });
-    await once(this.#dialer.listen(dialerSocket(this.#runDir)), "listening");
-  }
+  async start(): Promise<void> {}
 
   notReady(): string | undefined {
     return this.#problem;
@@ -48,7 +41,6 @@ export class HostPorts implements Component {
     await Promise.all(this.#informers.map((informer) => informer.stop()));
     await this.#syncing;
     clearTimeout(this.#retry);
-    this.#dialer.close();
   }
 
   /** Replaces the host ports that are forwarded for `holder`, the name of their owner, such as "workloads". */
@@ -93,13 +85,6 @@ export class HostPorts implements Component {
     }
     void Promise.all([serviceInformer.synced, podInformer.synced]).then(onChange);
   }
-
-  async #dial(socket: Socket): Promise<void> {
-    const to = await readJsonLine<Address>(socket).catch(() => undefined);
-    if (to?.protocol === "UDP") relayDatagrams(socket, to);
-    else if (to) splice(socket, connect({ ...to, allowHalfOpen: true, noDelay: true }));
-    else socket.destroy();
-  }
 }
 
 const reasons: Readonly<Record<string, string>> = {
@@ -110,5 +95,6 @@ const reasons: Readonly<Record<string, string>> = {
 
 export function describeListenErrors(listenErrors: ListenErrors): string | undefined {
   const texts = Object.entries(listenErrors).map(([port, code]) => `port ${port} is not open on the machine: ${reasons[code] ?? code}`);
-  return texts.join("; ") || undefined;
+  const others = texts.length - MAX_LISTED_PORTS;
+  return [...texts.slice(0, MAX_LISTED_PORTS), ...(others > 0 ? [`${others} more ports are not open`] : [])].join("; ") || undefined;
 }

@@ -7,6 +7,9 @@ import { isInClusterNamespaces } from "../model/user.ts";
 /** Where the machine's /run is in the cluster's mount namespace. */
 export const MACHINE_RUN = "/run/machine";
 
+/** The cluster's resolv.conf, which is mounted over the machine's. */
+export const OWN_RESOLV_CONF = "/run/resolv.conf";
+
 /** Translates a path of the machine for use in the cluster's mount namespace. */
 export function machinePath(path: string): string {
   const real = realPath(path);

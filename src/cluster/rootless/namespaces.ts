@@ -1,20 +1,29 @@
 // Creates the Linux namespaces of a rootless cluster, in which an ordinary user is root. The whole cluster runs in them, unchanged.
 // A cluster that root runs with isolated nodes gets the same namespaces, except for the user namespace.
 // There is no PID namespace, and paths are the same, so commands outside find its processes and sockets.
+// Each isolated node has further namespaces inside these: see node/node-init.ts.
 
 // biome-ignore lint/style/noRestrictedImports: the process outlives this one
 import { spawn } from "node:child_process";
 import { closeSync, existsSync, mkdirSync, realpathSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { readText } from "../../platform/files.ts";
-import { cgroupPids, cgroups, createCgroup } from "../../platform/linux/cgroup.ts";
+import { cgroupPids, createCgroup } from "../../platform/linux/cgroup.ts";
 import { identifyProcess, isProcessAlive, run } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { shellQuote } from "../../platform/shell-word.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
+import { hostNamespace, hostNamespaceFile, ROUTER_INDEX } from "../hosts/namespaces.ts";
 import { finishStop } from "../machine/finish-stop.ts";
-import { type ClusterFile, type ClusterNamespaces, namespacesOf, rootOfNamespaces } from "../model/cluster-file.ts";
+import {
+  type ClusterFile,
+  type ClusterNamespaces,
+  hasOutdatedNamespaces,
+  NAMESPACE_LAYOUT,
+  namespacesOf,
+  rootOfNamespaces,
+} from "../model/cluster-file.ts";
 import { type DataDir, isRunning } from "../model/data-dir.ts";
 import { ISOLATED_VARIABLE, isRoot, ROOTLESS_VARIABLE } from "../model/user.ts";
 import { runForwardingSignals } from "../processes/foreground.ts";
@@ -27,15 +36,16 @@ import {
   HOST_CGROUP,
   INIT_CGROUP,
   isClusterCgroup,
+  mountCgroupsCommands,
   moveToChildCgroup,
   NODE_CGROUP,
   removeClusterCgroup,
   type SpawnCommand,
 } from "./delegation.ts";
 import { removeAsMappedRoot, UserNamespaceProcess } from "./id-map.ts";
-import { MACHINE_RUN, machinePath } from "./machine-paths.ts";
-import { forwarderSocket } from "./port-protocol.ts";
-import { findUplinkHelper, hasDefaultRoute, resolvConfOf, uplinkCommand } from "./uplink.ts";
+import { MACHINE_RUN, machinePath, OWN_RESOLV_CONF } from "./machine-paths.ts";
+import { dialerSocket, forwarderSocket } from "./port-protocol.ts";
+import { DNS_RELAY, findUplinkHelper, hasDefaultRoute, resolvConfOf, uplinkCommand, uplinkRules } from "./uplink.ts";
 
 const LOG = "rootless.log";
 /** Milliseconds for the network helper and the port forwarder to start. */
@@ -64,24 +74,27 @@ function linkCommands(paths: readonly string[]): string[] {
     });
 }
 
-const CGROUP_ROOT = "/sys/fs/cgroup";
+/** The file of the first node's network namespace, in which the cluster's main process and its commands run too. */
+const firstNodeNetns = (cluster: ClusterFile): string => hostNamespaceFile(cluster.id, 0);
 
-function cgroupMounts(): string[] {
-  const { version, hierarchies } = cgroups();
-  if (version === 2) return [`mount -t cgroup2 cgroup2 ${CGROUP_ROOT}`];
-  const mounts = hierarchies.map(({ mountPoint, controllers }) => {
-    const names = controllers.filter((name) => !name.startsWith("release_agent=")).join();
-    return `mkdir -p ${mountPoint}; mount -t ${names ? `cgroup -o ${names}` : "cgroup2"} cgroup ${mountPoint}`;
-  });
-  return [`mount -t tmpfs -o mode=755 tmpfs ${CGROUP_ROOT}`, ...new Set(mounts)];
+/** Makes the holder's network namespace the router of isolated nodes, and creates that of the first node. */
+function routerCommands(cluster: ClusterFile): string[] {
+  const router = hostNamespaceFile(cluster.id, ROUTER_INDEX);
+  return [
+    `ip netns add ${hostNamespace(cluster.id, 0)}`,
+    `: >${router}; mount -n --bind /proc/$$/ns/net ${router}`,
+    "echo 1 >/proc/sys/net/ipv4/ip_forward",
+    "[ ! -e /proc/sys/net/ipv6 ] || echo 1 >/proc/sys/net/ipv6/conf/all/forwarding",
+    `nsenter --net=${firstNodeNetns(cluster)} sh -ec 'ip link set lo up; mount -n -t sysfs sysfs /sys'`,
+  ];
 }
 
 /** The script of the first process in the new namespaces. It keeps running, to hold them open. */
-function holderScript(dir: DataDir, { runDir }: ClusterFile, userPaths: readonly string[]): string {
+function holderScript(dir: DataDir, cluster: ClusterFile, userPaths: readonly string[]): string {
   // The new /run is staged at the cgroup mount point, which is mounted over afterwards anyway.
-  const stage = CGROUP_ROOT;
-  const resolvConf = existsSync("/etc/resolv.conf") ? realpathSync("/etc/resolv.conf") : "/run/resolv.conf";
-  const ownResolvConf = shellQuote(resolvConf.startsWith("/run/") ? resolvConf : "/run/resolv.conf");
+  const stage = "/sys/fs/cgroup";
+  const resolvConf = existsSync("/etc/resolv.conf") ? realpathSync("/etc/resolv.conf") : OWN_RESOLV_CONF;
+  const ownResolvConf = shellQuote(resolvConf.startsWith("/run/") ? resolvConf : OWN_RESOLV_CONF);
   const bindCommand = (path: string, at = path): string => {
     const staged = shellQuote(stage + at.slice("/run".length));
     return `mkdir -p ${staged}; mount -n --rbind ${shellQuote(path)} ${staged}`;
@@ -89,17 +102,19 @@ function holderScript(dir: DataDir, { runDir }: ClusterFile, userPaths: readonly
   return [
     "umask 022",
     `mount -n -t tmpfs -o mode=755 tmpfs ${stage}`,
-    ...preservedRunPaths([runDir, dir.path]).map((path) => bindCommand(path)),
+    ...preservedRunPaths([cluster.runDir, dir.path]).map((path) => bindCommand(path)),
     bindCommand("/run", MACHINE_RUN),
     `mount -n --move ${stage} /run`,
     `mkdir -p "$(dirname ${ownResolvConf})"`,
     `printf %s ${shellQuote(resolvConfOf(readText("/etc/resolv.conf") ?? ""))} >${ownResolvConf}`,
     ...(resolvConf.startsWith("/run/") ? [] : [`mount --bind ${ownResolvConf} /etc/resolv.conf`]),
     ...linkCommands(userPaths),
-    "mount -t sysfs sysfs /sys",
-    ...cgroupMounts(),
+    ...(cluster.isolateNodes ? routerCommands(cluster) : ["mount -t sysfs sysfs /sys"]),
+    ...mountCgroupsCommands(),
     "mount --make-rshared /",
     "ip link set lo up",
+    `ip address add ${DNS_RELAY.host}/32 dev lo`,
+    `nft ${shellQuote(uplinkRules)}`,
     "echo",
     "exec sleep 2147483647 >/dev/null 2>&1",
   ].join("\n");
@@ -119,21 +134,36 @@ export function hasNamespaces(cluster: ClusterFile): boolean {
 
 /** Whether the namespaces exist and are fully set up. False if a command was killed while creating or removing them. */
 export const canUseNamespaces = (cluster: ClusterFile): boolean =>
-  hasNamespaces(cluster) && (isRunning(cluster) || existsSync(rootOfNamespaces(cluster) + realPath(forwarderSocket(cluster.runDir))));
+  hasNamespaces(cluster) &&
+  !hasOutdatedNamespaces(cluster) &&
+  (isRunning(cluster) || existsSync(rootOfNamespaces(cluster) + realPath(forwarderSocket(cluster.runDir))));
 
 const namespaceFields = (namespaces: ClusterNamespaces): Partial<ClusterFile> => (isRoot() ? { namespaces } : { rootless: namespaces });
 
-/** Starts the network helper and the port forwarder, which connect the namespaces to the machine. Each is started again if it exits. */
-async function connect(dir: DataDir, { runDir }: ClusterFile, cgroup: string, pid: number): Promise<void> {
+/** The arguments with which nsenter enters the holder's user and mount namespaces. */
+const enterHolderCommand = (cluster: ClusterFile): string[] => [
+  "nsenter",
+  `--target=${namespacesOf(cluster).holder!.pid}`,
+  ...(cluster.rootless ? ["--preserve-credentials", "--user"] : []),
+  "--mount",
+];
+
+/** Starts the network helper and both sides of the port forwarder, which connect the namespaces to the machine. Each is restarted. */
+async function connect(dir: DataDir, cluster: ClusterFile, cgroup: string, pid: number): Promise<void> {
+  const { runDir } = cluster;
   const helper = findUplinkHelper()!;
+  const forwarder = selfCommand("forward-ports", `--run-dir=${runDir}`);
+  const loopback = cluster.isolateNodes ? firstNodeNetns(cluster) : "/proc/self/ns/net";
+  const dialer = [...enterHolderCommand(cluster), "--net", ...forwarder, `--node-netns=${loopback}`];
   const restartLoop = (argv: readonly string[]) => `while kill -0 ${pid}; do ${argv.map(shellQuote).join(" ")} || true; sleep 1; done &`;
-  const script = [restartLoop(uplinkCommand(helper, pid)), restartLoop(selfCommand("forward-ports", `--run-dir=${runDir}`))].join("\n");
+  const script = [uplinkCommand(helper, pid), forwarder, dialer].map(restartLoop).join("\n");
   const { argv, env } = commandInCgroup(cgroup, HOST_CGROUP, script);
   const log = dir.openLog(LOG);
   spawn(argv[0]!, argv.slice(1), { cwd: "/", env: { ...process.env, ...env }, detached: true, stdio: ["ignore", log, log] }).unref();
   closeSync(log);
   const isRouted = () => hasDefaultRoute(readText(`/proc/${pid}/net/route`) ?? "");
-  if (await pollUntil(() => isRouted() && existsSync(forwarderSocket(runDir)), { interval: 10, timeout: START_TIMEOUT })) return;
+  const forwards = () => [forwarderSocket(runDir), dialerSocket(runDir)].every((socket) => existsSync(socket));
+  if (await pollUntil(() => isRouted() && forwards(), { interval: 10, timeout: START_TIMEOUT })) return;
   const lastLine = (readText(dir.file("log", LOG)) ?? "").trim().split("\n").at(-1);
   throw new Error(`${isRouted() ? "the port forwarder" : helper} did not start: ${lastLine}`);
 }
@@ -162,14 +192,15 @@ export async function createNamespaces(dir: DataDir, userPaths: readonly string[
   try {
     await holder.nextLine();
     const cgroup = clusterCgroupOf(cluster.id, holder.pid);
-    dir.write({ ...cluster, ...namespaceFields({ cgroup, holder: identifyProcess(holder.pid) }) });
+    const recorded = { ...cluster, ...namespaceFields({ cgroup, holder: identifyProcess(holder.pid), layout: NAMESPACE_LAYOUT }) };
+    dir.write(recorded);
     if (isRoot()) createClusterCgroup(cgroup);
     moveToChildCgroup(cgroup, NODE_CGROUP, holder.pid);
     await holder.release();
     await holder.nextLine();
     moveToChildCgroup(join(cgroup, NODE_CGROUP), "init", holder.pid);
     createCgroup(join(cgroup, HOST_CGROUP));
-    await connect(dir, cluster, cgroup, holder.pid);
+    await connect(dir, recorded, cgroup, holder.pid);
   } catch (error) {
     throw new Error(
       `failed to create the namespaces for ${isRoot() ? "isolated nodes" : "a node without root"}: ${(error as Error).message}`,
@@ -182,17 +213,9 @@ export async function createNamespaces(dir: DataDir, userPaths: readonly string[
 
 /** Wraps a command so that it runs as root in the cluster's namespaces, in `cwd`. The namespaces must exist. */
 function inNamespaces(cluster: ClusterFile, command: readonly string[], cwd = "/"): SpawnCommand {
-  const { holder, cgroup } = namespacesOf(cluster);
-  const enter = [
-    "nsenter",
-    `--target=${holder!.pid}`,
-    ...(cluster.rootless ? ["--preserve-credentials", "-U"] : []),
-    "-m",
-    "-n",
-    "-i",
-    "-u",
-    "-C",
-  ];
+  const { cgroup } = namespacesOf(cluster);
+  const firstNode = rootOfNamespaces(cluster) + firstNodeNetns(cluster);
+  const enter = [...enterHolderCommand(cluster), existsSync(firstNode) ? `--net=${firstNode}` : "--net", "--ipc", "--uts", "--cgroup"];
   const { argv, env } = commandInCgroup(cgroup!, INIT_CGROUP, execLine([...enter, "sh", "-c", 'cd "$0" && exec "$@"', cwd, ...command]));
   return { argv, env: { ...env, [cluster.rootless ? ROOTLESS_VARIABLE : ISOLATED_VARIABLE]: "1" } };
 }

@@ -1,7 +1,10 @@
 // The protocol for forwarding host ports into the network namespace of a cluster that is rootless or has isolated nodes.
 // No process can have sockets in both, so each connection passes through a Unix socket:
 //
-//   client → forwarder, on the machine → dialer, in the cluster's main process → target
+//   client → forwarder, on the machine → dialer, in the cluster → target
+//
+// Image pulls from localhost, and DNS queries, go the other way. Both sides are processes of their own, so that connections do not
+// depend on the control plane.
 //
 // On both Unix sockets, a connection begins with one line of JSON.
 import type { Socket } from "node:net";
@@ -36,13 +39,21 @@ export interface LoopbackRequest {
   loopbackPort: number;
 }
 
+/** Asks for a connection to the DNS server that the forwarder runs for the cluster. There is no response line. */
+export interface DnsRequest {
+  dns: "TCP" | "UDP";
+}
+
+/** The names and addresses of the nodes, for that DNS server, in the format of /etc/hosts. */
+export const nodeHostsFile = (runDir: string): string => join(runDir, "hosts");
+
 /** The holder of the spec's port mappings. */
 export const PORT_MAPPINGS_HOLDER = "mappings";
 
 /** The forwarder's open ports, as a list of ForwardRequests. */
 export const forwardsFile = (runDir: string): string => join(runDir, "forwards.json");
 
-/** The forwarder's socket. It accepts a LoopbackRequest, or a ForwardRequest to which it responds with ListenErrors. */
+/** The forwarder's socket. It accepts a LoopbackRequest, a DnsRequest, or a ForwardRequest to which it responds with ListenErrors. */
 export const forwarderSocket = (runDir: string): string => join(runDir, "forward.sock");
 
 /** The dialer's socket. A client sends the target Address as one JSON line, and the rest of the stream is relayed to that target. */

@@ -7,6 +7,8 @@ import { which } from "../../platform/runtime/which.ts";
  */
 const PREFIX = "198.19.254";
 export const UPLINK_DNS = `${PREFIX}.3`;
+/** Where the cluster's DNS relay listens. Its port is not 53, which pods with hostNetwork or a hostPort may need. */
+export const DNS_RELAY = { host: `${PREFIX}.53`, port: 10_053 } as const;
 const LINK = "tap0";
 const MTU = "65520";
 
@@ -32,3 +34,15 @@ export const hasDefaultRoute = (routes: string): boolean => routes.includes(`\n$
 /** Rewrites the host's resolv.conf to use the helper's DNS forwarder, because the namespace cannot reach a resolver on host loopback. */
 export const resolvConfOf = (hostResolvConf: string): string =>
   [`nameserver ${UPLINK_DNS}`, ...hostResolvConf.split("\n").filter((line) => /^(search|domain|options)\s/.test(line)), ""].join("\n");
+
+const toDnsRelay = `ip daddr ${UPLINK_DNS} meta l4proto { tcp, udp } th dport 53 dnat to ${DNS_RELAY.host}:${DNS_RELAY.port}`;
+
+/**
+ * The nftables script for the namespace that has the uplink. The helper answers only its own address, so other hosts are masqueraded.
+ * DNS queries go to the relay, because the helper's forwarder asks only one of the machine's servers, and knows no node.
+ */
+export const uplinkRules = `table ip kubun-uplink {
+  chain prerouting { type nat hook prerouting priority -110; ${toDnsRelay}; }
+  chain output { type nat hook output priority -110; ${toDnsRelay}; }
+  chain postrouting { type nat hook postrouting priority 110; oifname "${LINK}" masquerade; }
+}`;

@@ -17,9 +17,12 @@ export async function checkArguments(spec: ClusterSpec, dataDir: string): Promis
   const { apiServerOptionsOf, controllerOptionsOf, schedulerFactoryOf } = await import("../components/plane.ts");
   if (spec.apiServerArgs?.length) {
     const base = { ...featuresOf(spec), serviceAccount: { issuer: "", publicKeysPem: [] } };
-    const opened = await apiServerOptionsOf(spec, base, { dataDir }, warnOf("kube-apiserver"));
-    for (const part of [opened.encryption, opened.authentication, opened.authorization]) part?.close();
-    checkAuditLog(opened.audit?.path);
+    const opened = await apiServerOptionsOf(spec, base, { dataDir }, warnOf("kube-apiserver")).catch((error: Error) => {
+      // The file may be one that only an isolated node has. The API server checks it when it starts there.
+      if (!spec.isolateNodes || !/no such file/i.test(error.message)) throw error;
+    });
+    for (const part of [opened?.encryption, opened?.authentication, opened?.authorization]) part?.close();
+    checkAuditLog(opened?.audit?.path);
   }
   if (spec.controllerManagerArgs?.length) await controllerOptionsOf(spec, warnOf("kube-controller-manager"));
   if (spec.schedulerArgs?.length || spec.schedulerConfig) {

@@ -8,13 +8,13 @@ import { nodeHome } from "../model/node-layout.ts";
 import { isAddonEnabled } from "../model/spec.ts";
 import { runtimeSocket } from "../node/runtime.ts";
 import type { HostPorts } from "../rootless/host-ports.ts";
-import type { PreparedMachine } from "./machine.ts";
+import type { PreparedMachine } from "./prepared-machine.ts";
 import { createSetupRunner } from "./setup-step.ts";
 import type { StartupContext } from "./start.ts";
 
 export function addonContext(
   start: StartupContext,
-  { nodeIp }: PreparedMachine,
+  { nodeIp, nodeHosts }: PreparedMachine,
   plane: ControlPlane,
   hostPorts?: HostPorts,
 ): ControlPlaneContext {
@@ -32,6 +32,7 @@ export function addonContext(
     plane,
     api,
     nodeIp,
+    enterNode: () => nodeHosts.enterCommand(0, { cgroup: "addons" }),
     hostPorts,
     runtimeSocket: socket,
     addComponent,
@@ -41,7 +42,7 @@ export function addonContext(
 }
 
 /** Starts the enabled add-ons of a phase concurrently. The "onNodesReady" phase also deletes the API objects of disabled add-ons. */
-export async function startAddons(phase: "onApiServerReady" | "onNodesReady", context: ControlPlaneContext): Promise<void> {
+export async function startAddons(phase: "onApiServerReady" | "onNodesReady" | "onStarted", context: ControlPlaneContext): Promise<void> {
   const starts = Object.entries(addons).map(([name, { [phase]: start, uninstall }]) => {
     if (isAddonEnabled(context.cluster, name)) return start?.(context);
     return phase === "onNodesReady" && uninstall ? context.runSetupTask(`${name}-removal`, () => uninstall(context.api)) : undefined;

@@ -12,13 +12,21 @@ import { BIND_LOCAL, boundAddress, isWildcard, listenHosts } from "../model/bind
 import { joinedAddress, roleOf } from "../model/cluster-file.ts";
 import { nodeName } from "../model/node-layout.ts";
 import { controlPlaneRole, RotationParticipant } from "../rotation/participant.ts";
-import type { PreparedMachine } from "./machine.ts";
+import type { PreparedMachine } from "./prepared-machine.ts";
 import type { StartupContext } from "./start.ts";
 
-export async function startControlPlaneStep(
-  context: StartupContext,
-  { nodeIp, hosts, firewallOpened }: PreparedMachine,
-): Promise<ControlPlane> {
+export async function startControlPlaneStep(context: StartupContext, machine: PreparedMachine): Promise<ControlPlane> {
+  if (!machine.startControlPlane) return startOnMachine(context, machine);
+  return adopt(context, await machine.startControlPlane());
+}
+
+function adopt({ group, statusComponents }: StartupContext, plane: ControlPlane): ControlPlane {
+  group.adopt(...plane.components);
+  statusComponents.push(...plane.components);
+  return plane;
+}
+
+async function startOnMachine(context: StartupContext, { nodeIp, hosts, firewallOpened }: PreparedMachine): Promise<ControlPlane> {
   const { cluster } = context;
   const hasReplicas = cluster.controlPlanes > 1;
   // Replicas run in separate network namespaces, so the firewall must be open before they can reach each other.
@@ -27,10 +35,8 @@ export async function startControlPlaneStep(
   const family = familyOf(cluster.podCidr);
   const ips = () => [nodeIp, cluster.nodeIp, boundAddress(cluster), nodeAddress(family), hosts?.gateway].filter((ip) => ip !== undefined);
   const linkAddresses = [nodeIp, hosts?.gateway].filter((ip) => ip !== undefined);
-  // With isolated nodes, the port forwarder listens on the machine's address.
-  const bindSpec = cluster.isolateNodes ? { bindAddress: BIND_LOCAL } : cluster;
-  const listen = listenHosts(bindSpec, cluster.runtime !== "none", linkAddresses);
-  const address = joinedAddress(cluster) ?? boundAddress(bindSpec) ?? cluster.nodeIp ?? nodeAddress(family) ?? "127.0.0.1";
+  const listen = listenHosts(cluster, cluster.runtime !== "none", linkAddresses);
+  const address = joinedAddress(cluster) ?? boundAddress(cluster) ?? cluster.nodeIp ?? nodeAddress(family) ?? "127.0.0.1";
   const addresses = { ips: ips(), listen, address };
   const starting =
     hasReplicas && hosts
@@ -40,9 +46,7 @@ export async function startControlPlaneStep(
   const watchOptions = { address, ips, plane: starting, syncListeners: () => listener?.sync() };
   // Watching addresses needs Linux and iproute2, which only a cluster with a node is sure to have.
   if (nodeIp && !hasReplicas) context.group.adopt(backgroundComponent("address watcher", watchMachineAddress(context, watchOptions)));
-  const plane = await starting;
-  context.group.adopt(...plane.components);
-  context.statusComponents.push(...plane.components);
+  const plane = adopt(context, await starting);
   if (plane.machine) context.group.adopt(plane.machine);
   if (plane.addListenAddress && (cluster.bindAddress ?? BIND_LOCAL) === BIND_LOCAL && !listen.some(isWildcard)) {
     const api = plane.transport("system:kubun", "system:masters");

@@ -6,7 +6,7 @@ import { SpecError } from "../model/spec-error.ts";
 import { isInClusterNamespaces } from "../model/user.ts";
 import type { HostPorts } from "../rootless/host-ports.ts";
 import { type Forward, PORT_MAPPINGS_HOLDER } from "../rootless/port-protocol.ts";
-import type { PreparedMachine } from "./machine.ts";
+import type { PreparedMachine } from "./prepared-machine.ts";
 import type { StartupContext } from "./start.ts";
 
 const loadHostPorts = () => import("../rootless/host-ports.ts");
@@ -37,8 +37,10 @@ export async function publishPorts(
   context.group.adopt(ports);
   context.statusComponents.push(ports);
   await ports.start();
-  const port = urlPort(plane.server);
-  if (!(await ports.publishPort("apiserver", port, "127.0.0.1", [ports.address, boundAddress(context.cluster) ?? ports.address])))
+  const port = urlPort(plane.clientServer);
+  const to = { host: "127.0.0.1", port: urlPort(plane.server) };
+  const forwards = [ports.address, boundAddress(context.cluster) ?? ports.address].map((host) => ({ from: { host, port }, to }));
+  if ((await ports.publish("apiserver", forwards))[port])
     throw new SpecError(`{apiServer.port} ${port} is in use by another process, or needs root: choose another port`);
   if (context.cluster.isolateNodes) await publishMappings(context, ports, (index) => (index === 0 ? nodeIp! : hosts!.address(index)));
   else if (nodeIp) ports.watchWorkloadPorts(plane.transport("system:kubun", "system:masters"), nodeName(context.cluster, 0), nodeIp);

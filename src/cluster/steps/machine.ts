@@ -5,33 +5,19 @@ import type { FirewallReconciler } from "../../network/firewall/reconciler.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
 import { enforceLinkConfig } from "../../network/watcher.ts";
 import { backgroundComponent } from "../../platform/component.ts";
-import type { HostNetwork } from "../hosts/addresses.ts";
-import { hostCidrOf, hostNetwork } from "../hosts/addresses.ts";
+import { hostCidrOf, hostNetworkOf } from "../hosts/addresses.ts";
 import { ensureHostNamespaces, hostBridge } from "../hosts/namespaces.ts";
 import { type BridgedNode, ensurePodBridge } from "../machine/bridge.ts";
 import { firewallReconciler, prepareForPods } from "../machine/prepare.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import { joinedAddress, roleOf } from "../model/cluster-file.ts";
-import type { ClusterSettings } from "../model/cluster-settings.ts";
-import { hostCidrV6 } from "../model/dual-stack.ts";
+import { hasOutdatedNamespaces, joinedAddress, roleOf } from "../model/cluster-file.ts";
 import { offersKindnet, podNetwork } from "../model/network-choice.ts";
 import { firstNodeIp, firstPodCidrs } from "../model/node-layout.ts";
 import { remedy } from "../model/remedy.ts";
 import { isInClusterNamespaces } from "../model/user.ts";
+import { sharedHosts } from "../node/node-hosts.ts";
+import type { PreparedMachine } from "./prepared-machine.ts";
 import type { StartupContext } from "./start.ts";
-
-export interface PreparedMachine {
-  /** Undefined without a node. */
-  network: PodNetwork | undefined;
-  /** The first node's address, on the pods' bridge unless the machine has joined. Undefined without a node. */
-  nodeIp: string | undefined;
-  /** The network of the namespaces of worker nodes and control plane replicas, if there is one. */
-  hosts: HostNetwork | undefined;
-  /** On a machine that joined: the settings that the first machine published, once `prepareNodes` has read them. */
-  publishedSettings?: ClusterSettings | undefined;
-  /** Resolves when the machine's firewall lets the cluster's links through. */
-  firewallOpened: Promise<FirewallReconciler> | undefined;
-}
 
 /** In kind, the pod CIDR belongs to the CNI plugin alone, and pods reach the control plane at the node's own address. */
 const firstNode = (cluster: ClusterFile): BridgedNode =>
@@ -42,16 +28,20 @@ const firstNode = (cluster: ClusterFile): BridgedNode =>
 export async function prepareMachine(context: StartupContext): Promise<PreparedMachine> {
   const { cluster } = context;
   if (cluster.isolateNodes && !isInClusterNamespaces()) throw new Error(`only ${remedy("up")} can start a cluster with isolated nodes`);
+  if (hasOutdatedNamespaces(cluster)) throw new Error(`an earlier release started this cluster: ${remedy("up")} restarts it and its pods`);
+  if (cluster.isolateNodes) return (await import("./isolated.ts")).prepareIsolatedNodes(context);
+  const nodeHosts = sharedHosts(cluster);
   const network = cluster.runtime === "none" ? undefined : await podNetwork(cluster);
   if (network) await prepareForPods(context.dir, cluster, network, context.progress);
   // On a joined machine, the node creates the bridge once the cluster has assigned its pod CIDR.
-  if (roleOf(cluster) === "control-plane") return { network, nodeIp: joinedAddress(cluster), hosts: undefined, firewallOpened: undefined };
+  if (roleOf(cluster) === "control-plane")
+    return { network, nodeIp: joinedAddress(cluster), hosts: undefined, nodeHosts, firewallOpened: undefined };
   const nodeIp = network && firstNode(cluster).address;
   // Flannel, Calico and user-installed CNI plugins need the inter-node interface at startup, even with one node.
   const needsNodeNetwork = network !== undefined && cluster.network !== undefined && !offersKindnet(cluster);
   const hosts =
     needsNodeNetwork || (network && cluster.nodes > 1) || cluster.controlPlanes > 1
-      ? hostNetwork(hostCidrOf(cluster), hostCidrV6(cluster.ipv6))
+      ? hostNetworkOf(cluster, hostCidrOf(cluster))
       : undefined;
   if (nodeIp) await ensurePodBridge(cluster, firstNode(cluster));
   // Create the hosts' bridge now, because the API server may listen on its address.
@@ -64,7 +54,7 @@ export async function prepareMachine(context: StartupContext): Promise<PreparedM
       ),
     );
   const links = [...(network ? [bridgeName(cluster.id), ...network.links(cluster.id)] : []), ...(hosts ? [hostBridge(cluster.id)] : [])];
-  return { network, nodeIp, hosts, firewallOpened: links.length > 0 ? openFirewall(context, network, links) : undefined };
+  return { network, nodeIp, hosts, nodeHosts, firewallOpened: links.length > 0 ? openFirewall(context, network, links) : undefined };
 }
 
 /** Lets the cluster's links through the machine's own firewall, and keeps watching it. Reports failures. */

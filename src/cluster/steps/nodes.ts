@@ -20,7 +20,7 @@ import { NodeProcesses } from "../node/processes.ts";
 import { deleteNodeObjects, removeNodes } from "../node/removal.ts";
 import { runtimeSocket } from "../node/runtime.ts";
 import { fetchSettings, publishSettings } from "../tokens/published.ts";
-import type { PreparedMachine } from "./machine.ts";
+import type { PreparedMachine } from "./prepared-machine.ts";
 import type { RunSetupStep } from "./setup-step.ts";
 import { retryOnConnectionLoss } from "./setup-step.ts";
 import type { StartupContext } from "./start.ts";
@@ -96,6 +96,7 @@ const nodeSettingsOf = ({ cluster, nodeArguments }: StartupContext, { hosts, pub
 function nodeProcesses(context: StartupContext, machine: PreparedMachine, plane: ControlPlane, indexes: readonly number[]): NodeProcesses {
   const processes = new NodeProcesses(context.dir, context.cluster, {
     indexes,
+    hosts: machine.nodeHosts,
     settings: nodeSettingsOf(context, machine),
     server: plane.server,
     api: plane.transport("system:kubun", "system:masters"),

@@ -14,12 +14,13 @@ import { connectServices } from "../../client/services.ts";
 import type { ApiTransport, Target } from "../../client/transport.ts";
 import { formatColumns } from "../../platform/text-table.ts";
 import { withTimeout } from "../../platform/time/wait.ts";
+import { DataDir } from "../model/data-dir.ts";
 import { chownTree, makeDirectories, sudoUser } from "../model/owner.ts";
+import { copyPodLogs } from "./pod-logs.ts";
 import type { StartedCluster } from "./protocol.ts";
 
 /** Milliseconds. A cluster that has stopped responding may be why the command failed. */
 const TIMEOUT = 60_000;
-const MAX_LOG_BYTES = 16 * 1024 * 1024;
 
 /** Records a failed step, so that the others still run. */
 type ErrorRecorder = (what: string) => (error: unknown) => void;
@@ -66,14 +67,17 @@ async function saveEvents(api: ApiTransport, file: string): Promise<void> {
   writeFileSync(file, `${formatColumns([["TIME", "NAMESPACE", "TYPE", "REASON", "OBJECT", "MESSAGE"], ...sorted])}\n`);
 }
 
-async function savePodLogs(api: ApiTransport, dir: string, recordError: ErrorRecorder): Promise<void> {
+/** Saves the logs that are not on this machine's disk: those of system pods, and of other machines. */
+async function fetchPodLogs(api: ApiTransport, dir: string, copied: ReadonlySet<string>, recordError: ErrorRecorder): Promise<void> {
   for (const { metadata, status } of (await api.list<coreV1.Pod>(pods)).items) {
     for (const { name, state, lastState } of [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])]) {
+      const container = `${metadata.namespace}_${metadata.name}_${name}`;
+      if (copied.has(container)) continue;
       const runs = [...(state?.waiting ? [] : [false]), ...(lastState?.terminated ? [true] : [])];
       for (const previous of runs) {
-        const file = `${metadata.namespace}_${metadata.name}_${name}${previous ? ".previous" : ""}.log`;
+        const file = `${container}${previous ? ".previous" : ""}.log`;
         const path = `/api/v1/namespaces/${metadata.namespace}/pods/${metadata.name}/log`;
-        const log = await api.raw(`${path}?container=${name}&previous=${previous}&limitBytes=${MAX_LOG_BYTES}`).catch(recordError(file));
+        const log = await api.raw(`${path}?container=${name}&previous=${previous}`).catch(recordError(file));
         if (typeof log !== "string") continue;
         mkdirSync(dir, { recursive: true });
         writeFileSync(join(dir, file), log);
@@ -82,23 +86,35 @@ async function savePodLogs(api: ApiTransport, dir: string, recordError: ErrorRec
   }
 }
 
-async function saveState({ dataDir, kubeconfig }: StartedCluster, dir: string, recordError: ErrorRecorder): Promise<void> {
+async function saveState(
+  { dataDir, kubeconfig }: StartedCluster,
+  dir: string,
+  copied: ReadonlySet<string>,
+  recordError: ErrorRecorder,
+): Promise<void> {
   // The failed test's injected faults would hit these requests too. A cluster without fault injection rejects this call.
   using services = await connectServices({ kubeconfig });
   await services.faults.clear({}).catch(() => undefined);
   const api = new HttpTransport(await defaultConfig(kubeconfig));
   await saveEvents(api, join(dir, "events.txt")).catch(recordError("events"));
   await saveObjects(api, join(dir, "objects"), recordError).catch(recordError("objects"));
-  if (existsSync(join(dataDir, "node"))) await savePodLogs(api, join(dir, "pods"), recordError).catch(recordError("pod logs"));
+  if (existsSync(join(dataDir, "node"))) await fetchPodLogs(api, join(dir, "pods"), copied, recordError).catch(recordError("pod logs"));
 }
+
+/** The entries that `writeArtifacts` creates. */
+export const artifactNames: readonly string[] = ["errors.txt", "events.txt", "logs", "objects", "pods"];
 
 /** Writes into an existing directory. What cannot be read from the cluster is listed in errors.txt. */
 export async function writeArtifacts(cluster: StartedCluster, dir: string, isRunning: boolean): Promise<void> {
   const problems: string[] = [];
   const recordError: ErrorRecorder = (what) => (error) =>
     void problems.push(`${what}: ${error instanceof Error ? error.message : String(error)}\n`);
+  const dataDir = new DataDir(cluster.dataDir);
+  const record = dataDir.read();
+  const copying = record && copyPodLogs(dataDir, record, join(dir, "pods"), (file, error) => recordError(file)(error));
+  const copied = (await copying?.catch(recordError("pod logs on the nodes' disks"))) ?? new Set<string>();
   const timedOut = () => new Error(`no result after ${TIMEOUT / 1000} s`);
-  if (isRunning) await withTimeout(saveState(cluster, dir, recordError), TIMEOUT, timedOut).catch(recordError("API server"));
+  if (isRunning) await withTimeout(saveState(cluster, dir, copied, recordError), TIMEOUT, timedOut).catch(recordError("API server"));
   const logs = join(cluster.dataDir, "log");
   for (const name of readdirSync(logs)) await cp(join(logs, name), join(dir, "logs", name), { recursive: true }).catch(recordError(name));
   if (problems.length > 0) writeFileSync(join(dir, "errors.txt"), problems.join(""));

@@ -2,6 +2,7 @@
 
 import { namespaceProblems } from "../../cluster/health/namespaces.ts";
 import { type ClusterHost, findHost, openHosts } from "../../cluster/hosts/hosts.ts";
+import { hasOutdatedNamespaces } from "../../cluster/model/cluster-file.ts";
 import { remedy, startRemedy } from "../../cluster/model/remedy.ts";
 import { checkMayChange, needsRoot } from "../../cluster/model/sudo.ts";
 import { clusterTitle } from "../../cluster/model/title.ts";
@@ -32,6 +33,8 @@ export async function findHosts(choice: ClusterSelector): Promise<ReturnType<typ
     const [lost] = namespaceProblems(cluster);
     if (lost) throw new UsageError(`${lost.message}: ${lost.remedy}`);
     if (!hasNamespaces(cluster)) throw new UsageError(`${clusterTitle(dir)} is not running; start it with ${startRemedy(dir)}`);
+    if (hasOutdatedNamespaces(cluster))
+      throw new UsageError(`an earlier release started ${clusterTitle(dir)}: ${startRemedy(dir)} restarts it and its pods`);
     // Ignore Ctrl-C here, so that the child process handles it.
     process.on("SIGINT", () => {});
     process.exit(await runInNamespaces(cluster, selfCommand(...process.argv.slice(2))));

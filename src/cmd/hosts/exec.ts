@@ -6,7 +6,8 @@ import { once } from "node:events";
 import { constants } from "node:os";
 import { findHost } from "../../cluster/hosts/hosts.ts";
 import { FIRST_CONTROL_PLANE_INDEX, hostNamespace } from "../../cluster/hosts/namespaces.ts";
-import { enterNodeCommand } from "../../cluster/node/node-root.ts";
+import { enterNodeCommand } from "../../cluster/node/node-init.ts";
+import { allPids, parentPidOf } from "../../platform/process-table.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command, UsageError } from "../model/flags.ts";
@@ -14,7 +15,7 @@ import { findHosts, hostNames } from "./arguments.ts";
 
 export default command({
   name: "hosts exec",
-  summary: "Runs a command in the network namespace of a cluster host, and in the file system of an isolated node",
+  summary: "Runs a command in the network namespace of a cluster host, or in an isolated node",
   examples: [["kubun hosts exec HOST -- ip route", "Show the routes of a host from 'kubun hosts list'"]],
   usage: "HOST -- COMMAND [ARGUMENT...]",
   flags: clusterFlags,
@@ -26,13 +27,18 @@ export default command({
     const { index } = findHost(name, hosts);
     // Unlike nsenter, `ip netns exec` shows the host's links in /sys.
     const netnsPrefix = index === 0 ? [] : ["ip", "netns", "exec", hostNamespace(cluster.id, index)];
-    const commandPrefix = cluster.isolateNodes && index < FIRST_CONTROL_PLANE_INDEX ? enterNodeCommand(cluster, index) : netnsPrefix;
+    const entersNode = cluster.isolateNodes && index < FIRST_CONTROL_PLANE_INDEX;
+    const commandPrefix = entersNode ? enterNodeCommand(cluster, index, { isUsers: true }) : netnsPrefix;
     if (commandPrefix.length === 0 && which(program[0]!) === undefined) throw new UsageError(`${program[0]}: no such program`);
     const [file, ...args] = [...commandPrefix, ...program] as [string, ...string[]];
     const child = spawn(file, args, { stdio: "inherit" });
     // Ctrl-C is left to the program to handle.
     process.on("SIGINT", () => {});
-    process.on("SIGTERM", () => child.kill("SIGTERM"));
+    process.on("SIGTERM", () => {
+      // In a node, the program is the child of a shell.
+      const inNode = entersNode ? allPids().find((pid) => parentPidOf(pid) === child.pid) : undefined;
+      process.kill(inNode ?? child.pid!, "SIGTERM");
+    });
     const [code, signal] = (await once(child, "exit")) as [number, null] | [null, NodeJS.Signals];
     return signal === null ? code : 128 + constants.signals[signal];
   },

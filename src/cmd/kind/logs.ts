@@ -1,10 +1,11 @@
 // `kind export logs`
-import { mkdtempSync } from "node:fs";
+import { existsSync, mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { exportLogsWithSudo } from "../../cluster/kind/lifecycle.ts";
 import { isRunning } from "../../cluster/model/data-dir.ts";
-import { makeDirectories, sudoUser } from "../../cluster/model/owner.ts";
-import { writeArtifacts } from "../../cluster/temporary/artifacts.ts";
+import { chownTree, makeDirectories, sudoUser } from "../../cluster/model/owner.ts";
+import { artifactNames, writeArtifacts } from "../../cluster/temporary/artifacts.ts";
 import { existingCluster, nameFlag, subcommand } from "./flags.ts";
 import { log, printLines } from "./log.ts";
 
@@ -14,11 +15,14 @@ export const logs = subcommand({
   maxArguments: 1,
   flags: { name: nameFlag },
   async run(values, [chosenDir]) {
-    const { name, dir, cluster } = existingCluster(values.name);
+    const found = existingCluster(values.name);
+    const { name, dir, cluster } = found;
     const output = chosenDir ?? mkdtempSync(join(tmpdir(), "kind-logs-"));
     makeDirectories(resolve(output), sudoUser());
     log(`Exporting logs for cluster "${name}" to:`);
     printLines([output]);
+    if (await exportLogsWithSudo(found, resolve(output))) return;
     await writeArtifacts({ dataDir: dir.path, kubeconfig: dir.file("admin.kubeconfig") }, output, isRunning(cluster));
+    for (const path of artifactNames.map((entry) => join(output, entry))) if (existsSync(path)) await chownTree(path, sudoUser());
   },
 });

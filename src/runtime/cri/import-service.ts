@@ -1,5 +1,7 @@
 // A gRPC service for image operations that the CRI lacks: importing archives, listing their files and exporting their layers.
+
 import { setImmediate } from "node:timers/promises";
+import { machineRoot } from "../../platform/machine-root.ts";
 import { Images } from "../../rpc/gen/kubun/runtime/images_pb.ts";
 import { type Service, service } from "../../rpc/model/service.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
@@ -9,16 +11,15 @@ import { errorMessage } from "../model/errors.ts";
 /** The number of files in one message. The event loop runs between messages. */
 const BATCH = 100;
 
-/** @param machineRoot a prefix for the paths of archives, if this process has another root directory than its clients */
-export function importService(images: ImageStore, machineRoot = ""): Service {
+export function importService(images: ImageStore): Service {
   return service(Images, {
     async import({ path, names }) {
       const { importArchive } = await import("../images/archive.ts");
       try {
-        const added = await importArchive(images, machineRoot + path, names);
+        const added = await importArchive(images, machineRoot() + path, names);
         return { images: added.map((i) => ({ id: i.id, names: i.tags })) };
       } catch (error) {
-        throw new RpcError(Code.InvalidArgument, errorMessage(error).replaceAll(machineRoot, ""), { cause: error });
+        throw new RpcError(Code.InvalidArgument, errorMessage(error).replaceAll(machineRoot(), ""), { cause: error });
       }
     },
     async *listFiles({ image: name }) {

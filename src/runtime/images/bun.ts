@@ -14,6 +14,7 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { digestOf } from "../../api/rules/image-manifest.ts";
+import { machineRoot } from "../../platform/machine-root.ts";
 import { bunProgram, bunRevision, bunVersion } from "../../platform/program.ts";
 import { sharedObjects } from "./elf.ts";
 import { architecture, type ImageConfig } from "./oci.ts";
@@ -42,13 +43,15 @@ interface HostFile {
   target: string;
 }
 
-function hostFiles(machineRoot = ""): HostFile[] {
+function hostFiles(): HostFile[] {
   const program = realpathSync(bunProgram().path);
   const list = [{ source: program, target: BUN }, ...sharedObjects(program).map((path) => ({ source: path, target: path }))];
   if (existsSync(CA_BUNDLE)) list.push({ source: CA_BUNDLE, target: CA_BUNDLE });
   return list.map(({ source, target }) => {
     const real = realpathSync(source);
-    return { source: existsSync(machineRoot + real) ? machineRoot + real : real, target };
+    // A hard link cannot cross this process's bind mounts.
+    const linkable = machineRoot() + real;
+    return { source: existsSync(linkable) ? linkable : real, target };
   });
 }
 
@@ -98,12 +101,9 @@ function config(layer: string): ImageConfig {
   };
 }
 
-/**
- * Adds the image for the running Bun unless it exists. Layers of the previous image are kept if they are in `inUse`.
- * @param machineRoot a prefix that leads to the same files without this process's bind mounts, which a hard link cannot cross
- */
-export async function ensureBunImage(store: ImageStore, inUse: ReadonlySet<string>, machineRoot = ""): Promise<ImageRecord> {
-  const list = hostFiles(machineRoot);
+/** Adds the image for the running Bun unless it exists. Layers of the previous image are kept if they are in `inUse`. */
+export async function ensureBunImage(store: ImageStore, inUse: ReadonlySet<string>): Promise<ImageRecord> {
+  const list = hostFiles();
   const layer = fingerprint(list);
   const name = `${BUN_REPOSITORY}:latest`;
   const present = store.find(name);

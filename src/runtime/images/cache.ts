@@ -11,6 +11,7 @@ import { digestOf } from "../../api/rules/image-manifest.ts";
 import { tryLockDirectory } from "../../platform/file-lock.ts";
 import { readText } from "../../platform/files.ts";
 import { isInUserNamespace } from "../../platform/linux/own-user-namespace.ts";
+import { machineRoot } from "../../platform/machine-root.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { bytesOf, resolveSymlinks, toByteString } from "./bytes.ts";
 import { type FoundLayer, findLayerIn, type LayerInfo, type LayerOrigin, readLayerInfo, writeLayerInfo } from "./layer-dir.ts";
@@ -79,16 +80,17 @@ const isRootOnly = (stats: Stats): boolean =>
  * Creates the cache's directory, and returns its path without symbolic links.
  * @throws Error if another user could read it, or could change what root finds there
  */
-export function openCacheDir(path: string, machineRoot = ""): string {
+export function openCacheDir(path: string): string {
+  const root = machineRoot();
   const isMachineRoot = process.geteuid!() === 0 && !isInUserNamespace();
   const resolved = resolveSymlinks(toByteString(path), (at) => {
-    const component = bytesOf(machineRoot + at);
+    const component = bytesOf(root + at);
     if (lstatSync(component, { throwIfNoEntry: false }) === undefined)
       mkdirSync(component, { recursive: true, mode: at === toByteString(path) ? 0o700 : 0o755 });
     if (isMachineRoot && !isRootOnly(lstatSync(component))) throw new Error(`users other than root can change ${bytesOf(at)}`);
-    return linkTarget(machineRoot + at);
+    return linkTarget(root + at);
   });
-  const dir = machineRoot + bytesOf(resolved).toString();
+  const dir = root + bytesOf(resolved).toString();
   const { uid, mode } = lstatSync(dir);
   if (uid !== process.geteuid!() || (mode & 0o077) !== 0) throw new Error(`${path} must belong to this user and have the mode 0700`);
   return dir;

@@ -1,6 +1,7 @@
 // Finds the layers that a node can take from the other nodes of its cluster and from the user's cache.
 import { join } from "node:path";
 import { logger } from "../../platform/log.ts";
+import { machineRoot } from "../../platform/machine-root.ts";
 import { errorMessage } from "../model/errors.ts";
 import { type CacheSettings, LayerCache, openCacheDir } from "./cache.ts";
 import { claim } from "./claim.ts";
@@ -12,8 +13,6 @@ export interface SharingOptions {
   /** Lists the image stores of the cluster's nodes on this machine. The first is the same for every node. */
   readonly stores?: () => readonly string[];
   readonly cache?: CacheSettings | undefined;
-  /** A prefix that leads to the machine's files without this process's bind mounts, which a hard link cannot cross. */
-  readonly machineRoot?: string | undefined;
 }
 
 /** A layer outside the node's store. Its owner may delete it at any moment. */
@@ -51,7 +50,7 @@ export class Sharing {
 
   /** Returns the path by which hard links to and from a path of the machine can be made. */
   linkable(path: string): string {
-    return resolveInside(this.#options.machineRoot ?? "", path);
+    return resolveInside(machineRoot(), path);
   }
 
   #stores(): readonly string[] {
@@ -77,10 +76,10 @@ export class Sharing {
 
   /** Opens the cache, or returns undefined if it is off or unsafe. It is checked each time, because it may have been deleted. */
   openCache(): LayerCache | undefined {
-    const { cache, machineRoot } = this.#options;
+    const { cache } = this.#options;
     if (cache === undefined) return undefined;
     try {
-      const dir = openCacheDir(cache.dir, machineRoot);
+      const dir = openCacheDir(cache.dir);
       if (this.#cache?.dir !== dir) this.#cache = new LayerCache({ ...cache, dir });
       return this.#cache;
     } catch (error) {

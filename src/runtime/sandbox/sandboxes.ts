@@ -98,7 +98,7 @@ export class Sandboxes implements AttachmentSource {
         if (stored === undefined) throw new Error("no state.json");
         const record = decodeSandbox(stored);
         // A reboot destroys the namespaces, but the IPs must still be released.
-        const gone = record.bootId !== bootId() || (record.namespaces.net !== undefined && !existsSync(record.namespaces.net));
+        const gone = record.bootId !== bootId() || Object.values(record.namespaces).some((path) => !existsSync(path));
         if (gone) record.ready = false;
         this.#all.set(id, record);
       } catch (error) {

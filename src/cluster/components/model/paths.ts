@@ -1,8 +1,10 @@
 // The files that a component's arguments name. `up` keeps a copy of each in the data directory, so
 // that a backup, or a control plane on another machine, can start without the original.
 import { createHash } from "node:crypto";
-import { existsSync } from "node:fs";
+import { existsSync, lstatSync, readlinkSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
+import { machineRoot } from "../../../platform/machine-root.ts";
+import { resolveSymlinks } from "../../../runtime/images/bytes.ts";
 import { type ComponentFlags, flagTableOf, splitArgument } from "./arguments.ts";
 
 export const SPEC_FILES_DIR = "spec-files";
@@ -31,9 +33,17 @@ export function mapPaths(c: ComponentFlags, args: readonly string[], replace: (p
 export const specFileCopyPath = (path: string): string =>
   join(SPEC_FILES_DIR, `${createHash("sha256").update(path).digest("hex").slice(0, 8)}-${basename(path)}`);
 
+/** The paths in flags are the machine's, also for a control plane that runs in an isolated node. */
+function onMachine(path: string): string {
+  const root = machineRoot();
+  // The kernel would look for the target of an absolute link in the node.
+  const linkAt = (at: string) => (lstatSync(root + at, { throwIfNoEntry: false })?.isSymbolicLink() ? readlinkSync(root + at) : undefined);
+  return root ? root + resolveSymlinks(path, linkAt) : path;
+}
+
 /** Resolves a stored path against the data directory. If an input file is missing on this machine, returns its copy in spec-files/. */
 export function locatePath(path: string, use: PathUse, dataDir: string): string {
-  const [original, copy] = [resolve(dataDir, path), join(dataDir, specFileCopyPath(path))];
+  const [original, copy] = [onMachine(resolve(dataDir, path)), join(dataDir, specFileCopyPath(path))];
   return use === "input" && !existsSync(original) && existsSync(copy) ? copy : original;
 }
 

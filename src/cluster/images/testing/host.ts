@@ -19,7 +19,7 @@ export interface StoreResponse {
 }
 
 const runtimeDir = process.argv[2]!;
-const store = new ImageStore(join(runtimeDir, "runtime/images"), layerSharing({ runtimeDir }));
+const store = new ImageStore(join(runtimeDir, "runtime/images"), layerSharing({ dir: runtimeDir, runtimeDir }));
 const puller = new Puller(store);
 
 async function perform(request: StoreRequest): Promise<void> {

@@ -1,6 +1,6 @@
 // In kind, a file reaches a control plane component through two mounts: `extraMounts` and kubeadm's `extraVolumes`.
-// kubun's control plane reads the machine's files, so paths in its flags are resolved back through both mounts to host paths.
-import { basename, join, relative, resolve } from "node:path";
+// The paths in kubun's flags are the machine's, so they are resolved back through both mounts to host paths.
+import { basename, dirname, join, relative, resolve } from "node:path";
 import type { PathUse } from "../../components/model/paths.ts";
 import type { KindMount } from "./types.ts";
 
@@ -26,12 +26,14 @@ function sourceOf(path: string, mounts: readonly (readonly [source: string, targ
   return innermost && join(innermost.source, innermost.rest);
 }
 
-/** @throws Error for an input that is not mounted from the machine */
+/** @throws Error for an input that is neither mounted from the machine nor one of the cluster's certificates */
 export function machinePath(path: string, use: PathUse, { mounts, volumes, cwd, logDir }: ControlPlaneFiles): string {
   const podMounts = volumes.map(({ hostPath = "", mountPath = "" }) => [hostPath, mountPath] as const);
   const nodeMounts = mounts.map(({ hostPath = "", containerPath = "" }) => [resolve(cwd, hostPath), containerPath] as const);
   const found = sourceOf(sourceOf(path, podMounts) ?? path, nodeMounts);
   if (found) return found;
+  if (logDir && dirname(path) === "/etc/kubernetes/pki")
+    return join(logDir, "../pki", basename(path).replace(/^front-proxy-/, "front-proxy/"));
   if (use === "output" && logDir) return join(logDir, basename(path));
   throw new Error(`${path} does not come from the extraMounts of the first control plane node`);
 }

@@ -6,6 +6,7 @@ import type { SpecDraft } from "./draft.ts";
 import { FieldError, USE_NODE_IMAGE } from "./field-error.ts";
 import type { KindConfig, KindMount, KindPortMapping, NamedNode } from "./types.ts";
 
+export const MANIFESTS_DIR = "/etc/kubernetes/manifests";
 const ROLE = "node-role.kubernetes.io/control-plane";
 const NO_LOAD_BALANCERS = "node.kubernetes.io/exclude-from-external-load-balancers";
 
@@ -48,8 +49,6 @@ export function withRole({ kubeletTaints, ...node }: NodeRegistration, role: Nam
 
 /** Paths that configure a kind node, and that kubun's components do not read. */
 const unsupportedPaths: readonly [path: RegExp, why: string][] = [
-  [/^\/var\/local-path-provisioner(\/|$)/, "provisioned volumes stay in the data directory; mount another path for a hostPath volume"],
-  [/^\/(var\/log\/(pods|containers)|etc\/cni|opt\/cni)(\/|$)/, "this directory of a node is in the data directory"],
   [/^\/etc\/kubernetes\/pki(\/(ca|sa|front-proxy-ca|apiserver)\.\w+)?$/, "the cluster creates its own keys and certificates"],
   [/^\/etc\/containerd(\/config\.toml)?$/, "nodes do not run containerd; mount /etc/containerd/certs.d for registries"],
   [
@@ -70,8 +69,6 @@ export function translateMount(mount: KindMount, node: NodeRegistration, fieldPa
   if (why) throw new FieldError(`${fieldPath}.containerPath`, `${nodePath} is not supported: ${why}`);
   if (/^\/var\/lib\/(etcd|containerd)$/.test(nodePath))
     draft.warn(fieldPath, "objects and images are stored in the data directory, not here");
-  if (nodePath === "/var/log") draft.warn(fieldPath, "the logs of pods are stored in the data directory, not here");
-  if (/^\/etc\/kubernetes\/manifests(\/|$)/.test(nodePath)) node.kubeletArgs.unshift("pod-manifest-path=/etc/kubernetes/manifests");
   draft.add("nodeMounts", { node: node.name, hostPath: resolve(cwd, hostPath), nodePath, readOnly }, fieldPath);
 }
 

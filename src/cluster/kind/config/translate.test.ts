@@ -12,6 +12,7 @@ async function translated(fields: string, options: Partial<TranslateOptions> = {
   return translate(config, { name: "t", cwd: "/project", logDir: "/data/log", ...options });
 }
 
+const usualArgs = (node: string): string[] => [`provider-id=kind://docker/t/${node}`, "pod-manifest-path=/etc/kubernetes/manifests"];
 const patches = (...documents: string[]): string => `kubeadmConfigPatches: ${JSON.stringify(documents.map((fields) => `{${fields}}`))}`;
 const apiServer = (fields: string): string => patches(`kind: ClusterConfiguration, apiServer: {${fields}}`);
 const containerd = (toml: string): string => `containerdConfigPatches: [${JSON.stringify(toml)}]`;
@@ -20,7 +21,9 @@ describe("nodes", () => {
   test("a single node runs workloads", async () => {
     const { values, warnings } = await translated("nodes:");
     expect(values).toMatchObject({ nodes: 1, isolateNodes: true, systemPods: true, kubernetesVersion: LATEST_VERSION });
-    expect(values.perNode).toEqual([{ name: "t-control-plane", labels: { [ROLE]: "" }, taints: [], kubeletArgs: [] }]);
+    expect(values.perNode).toEqual([
+      { name: "t-control-plane", labels: { [ROLE]: "" }, taints: [], kubeletArgs: usualArgs("t-control-plane") },
+    ]);
     expect(warnings).toEqual([]);
   });
 
@@ -110,8 +113,8 @@ describe("kubeadm patches", () => {
       kubeletArgs: ["max-pods=9"],
       proxyArgs: ["metrics-bind-address=0.0.0.0:10249"],
       perNode: [
-        { labels: { "ingress-ready": "true" }, taints: [], kubeletArgs: [] },
-        { taints: ["a:NoExecute"], kubeletArgs: ["max-pods=7"] },
+        { labels: { "ingress-ready": "true" }, taints: [], kubeletArgs: usualArgs("t-control-plane") },
+        { taints: ["a:NoExecute"], kubeletArgs: [...usualArgs("t-worker"), "max-pods=7"] },
       ],
     });
     expect(warnings).toEqual([expect.stringContaining("nodes[1].kubeadmConfigPatches[0]: ignored, as in kind")]);
@@ -123,6 +126,11 @@ describe("kubeadm patches", () => {
     );
     const { values } = await translated(`${patch}\nnodes: [{extraMounts: [{hostPath: policy.yaml, containerPath: /etc/p/a.yaml}]}]`);
     expect(values.apiServerArgs?.slice(1)).toEqual(["audit-policy-file=/project/policy.yaml", "audit-log-path=/data/log/a.log"]);
+  });
+
+  test("a flag may name the cluster's own CA", async () => {
+    const { values } = await translated(apiServer("extraArgs: {oidc-ca-file: /etc/kubernetes/pki/ca.crt}"));
+    expect(values.apiServerArgs?.at(-1)).toBe("oidc-ca-file=/data/pki/ca.crt");
   });
 
   test("tuning is left out with a warning", async () => {
@@ -142,6 +150,15 @@ test.each([
 ])("%s is harmless, and changes no setting", async (fields, count) => {
   const { values, warnings } = await translated(fields);
   expect([values, warnings.length]).toEqual([(await translated("")).values, count]);
+});
+
+test.each([
+  'networking:\n  dnsSearch: [\n  "a",\n# a comment\n"b"\n  ]\n  apiServerPort: 1',
+  "networking: {\ndnsSearch: [a, b],\napiServerPort: 1\n}",
+  'networking:\n  dnsSearch: ["a"# one\n    , b]# two\n  apiServerPort: 1',
+  "networking: { dnsSearch: [a, b], apiServerPort: 1 }\n---\nkind: Other",
+])("%j is read as kind reads it", async (fields) => {
+  expect((await translated(fields)).values).toMatchObject({ dnsSearch: ["a", "b"], port: 1 });
 });
 
 test("an error about one of many port mappings names their lists", async () => {
@@ -170,6 +187,9 @@ insecure_skip_verify = true`),
 
 test.each([
   ["nodes: [{rol: worker}]", 'unknown field "nodes[0].rol"'],
+  ["nodes: [{role: worker},\nname: a\nnetworking: {}", "line 4: Flow sequence"],
+  [containerd("a = 1\nb = = 2\nc = 3"), "containerdConfigPatches[0]: line 2: "],
+  [containerd("a = 1\n\nb\u00a0= 2"), /line 3: .* no-break space/],
   ["nodes: [{role: worker}]", "nodes: must have at least one control-plane node"],
   ["nodes: [{}, {}]", "nodes: the number of control planes: must be 1, 3"],
   ["nodes: [{image: 'kindest/node:v1.30.0'}]", "nodes[0].image: kubun does not have Kubernetes 1.30"],

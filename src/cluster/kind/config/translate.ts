@@ -5,7 +5,7 @@ import { SpecDraft } from "./draft.ts";
 import { translateFeatures } from "./features.ts";
 import { versionOfImages } from "./image.ts";
 import { translateNetworking } from "./networking.ts";
-import { type NodeRegistration, namedNodes, translateMount, translatePortMapping, withRole } from "./nodes.ts";
+import { MANIFESTS_DIR, type NodeRegistration, namedNodes, translateMount, translatePortMapping, withRole } from "./nodes.ts";
 import type { KindConfig, KubeadmPatches, NamedNode } from "./types.ts";
 
 export interface TranslateOptions {
@@ -31,6 +31,7 @@ export interface Translation {
 /** Defaults that match kind. The built-in Ingress controller and metrics API are disabled, because users of kind install their own. */
 export const kindDefaults: SpecValues = {
   systemPods: true,
+  kindAddons: true,
   disable: ["gateway"],
   apiServerArgs: ["runtime-config=metrics.k8s.io/v1beta1=false,metrics.k8s.io/v1=false"],
 };
@@ -60,7 +61,14 @@ export async function translate(config: KindConfig, { name, image, fallbackVersi
   await translateFeatures(config, draft);
   translateNetworking(config.networking ?? {}, draft);
   const nodes = new Map<NamedNode, NodeRegistration>(
-    named.map((node) => [node, { name: node.name, labels: { ...node.labels }, kubeletArgs: [] }]),
+    named.map((node) => [
+      node,
+      {
+        name: node.name,
+        labels: { ...node.labels },
+        kubeletArgs: [`provider-id=kind://docker/${name}/${node.name}`, `pod-manifest-path=${MANIFESTS_DIR}`],
+      },
+    ]),
   );
   if ([config, ...named].some(hasKubeadmPatches))
     await (await import("./kubeadm.ts")).translateKubeadm(config, nodes, { imageVersion, cwd, logDir }, draft);

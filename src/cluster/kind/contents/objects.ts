@@ -1,9 +1,9 @@
 // The objects of kubeadm that software looks for in a kind cluster. Calico's operator reads the pod CIDR from kubeadm-config, for example.
-import { encodeYaml } from "../../api/codec/yaml.ts";
-import { builtin, configMaps } from "../../client/resources.ts";
-import type { ApiTransport } from "../../client/transport.ts";
-import { type AddonObject, createIfMissing } from "../addons/objects.ts";
-import type { KubeadmConf } from "./config/kubeadm-conf.ts";
+import { encodeYaml } from "../../../api/codec/yaml.ts";
+import { builtin, configMaps } from "../../../client/resources.ts";
+import type { ApiTransport } from "../../../client/transport.ts";
+import { type AddonObject, createIfMissing } from "../../addons/objects.ts";
+import type { KubeadmConf } from "../config/kubeadm-conf.ts";
 
 const RBAC = "rbac.authorization.k8s.io";
 const ADMINS = "kubeadm:cluster-admins";

@@ -17,9 +17,11 @@ import { CONTAINERD_SOCKET } from "../../node/runtime.ts";
 import { publishClusterInfo } from "../../tokens/published.ts";
 import { createToken } from "../../tokens/secrets.ts";
 import type { KubeadmConf } from "../config/kubeadm-conf.ts";
-import { createKubeadmObjects } from "../objects.ts";
+import { MANIFESTS_DIR } from "../config/nodes.ts";
+import { adminConfFiles, pkiFile, pkiFiles } from "../contents/node-files.ts";
+import { createKubeadmObjects } from "../contents/objects.ts";
 import { controlPlaneToken } from "./control-plane-token.ts";
-import { copyPki, pkiFile, writeAdminConf } from "./files.ts";
+import { writeFiles } from "./files.ts";
 import { dataDir, startService } from "./service.ts";
 
 /** Milliseconds, as for kubeadm's uploaded certificates. */
@@ -30,11 +32,10 @@ const specOf = ({ values, node }: KubeadmConf, host: string): SpecValues => ({
   ...values,
   containerRuntimeEndpoint: CONTAINERD_SOCKET,
   network: "none",
-  kindAddons: true,
   // Users of kind install MetalLB or cloud-provider-kind, and `kind load` chooses the nodes of an image.
   disable: [...(values.disable ?? []), "load-balancers", "image-sync"],
   tlsSans: [...(values.tlsSans ?? []), host],
-  kubeletArgs: ["pod-manifest-path=/etc/kubernetes/manifests", "pod-logs-dir=/var/log/pods", ...(values.kubeletArgs ?? [])],
+  kubeletArgs: [`pod-manifest-path=${MANIFESTS_DIR}`, "pod-logs-dir=/var/log/pods", ...(values.kubeletArgs ?? [])],
   perNode: [node],
 });
 
@@ -70,8 +71,7 @@ export async function init(conf: KubeadmConf): Promise<void> {
   ]);
   // Nothing else tells the first node that there are other control planes.
   if (hostOf(server).endsWith("-external-load-balancer")) await admitControlPlanes(api);
-  copyPki();
-  writeAdminConf(conf.clusterName, server);
+  writeFiles(...pkiFiles(dataDir), ...adminConfFiles(dataDir, conf.clusterName, server));
   // A load balancer forwards requests only after its health checks, and kind does not repeat its next ones.
   await retry(() => fetchUnverifiedCa(server), { interval: 100, timeout: ENDPOINT_TIMEOUT });
 }

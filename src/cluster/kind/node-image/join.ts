@@ -12,8 +12,9 @@ import { fetchSettings } from "../../tokens/published.ts";
 import { caHashOf, formatToken, type JoinToken } from "../../tokens/text.ts";
 import { FieldError } from "../config/field-error.ts";
 import type { KubeadmConf } from "../config/kubeadm-conf.ts";
+import { ADMIN_CONF, pkiFile, pkiFiles, pkiNodeFile } from "../contents/node-files.ts";
 import { controlPlaneToken } from "./control-plane-token.ts";
-import { ADMIN_CONF, copyPki, pkiFile, writePkiFile } from "./files.ts";
+import { writeFiles } from "./files.ts";
 import { dataDir, startService } from "./service.ts";
 
 function startJoin(server: string, token: JoinToken, node: KubeadmConf["node"], ...flags: string[]): Promise<void> {
@@ -38,7 +39,7 @@ async function joinWorker(server: string, { tokens: [token], node }: KubeadmConf
   if (!token) throw new FieldError("JoinConfiguration: discovery.bootstrapToken.token", "is required");
   // kind sets unsafeSkipCAVerification.
   const { ca } = await fetchUnverifiedCa(server);
-  writePkiFile("ca.crt", ca);
+  writeFiles(pkiNodeFile("ca.crt", ca));
   await startJoin(server, { ...token, caHash: caHashOf(ca) }, node);
 }
 
@@ -52,7 +53,7 @@ async function joinControlPlane(server: string, { node }: KubeadmConf): Promise<
   const labels = Object.fromEntries(Object.entries(node.labels ?? {}).filter(([key]) => !isReservedNodeLabel(key)));
   await startJoin(server, token, { ...node, labels, kubeletArgs }, "--control-plane");
   await api.patch({ ...nodes, name: node.name }, "merge", { metadata: { labels: node.labels } });
-  copyPki();
+  writeFiles(...pkiFiles(dataDir));
 }
 
 export const join = (conf: KubeadmConf): Promise<void> =>

@@ -1,0 +1,77 @@
+// Keeps isolated nodes running, and shuts them down.
+import { logger } from "../../platform/log.ts";
+import { mustRun } from "../../platform/process.ts";
+import { selfCommand } from "../../platform/program.ts";
+import { type ClusterFile, hasOutdatedNamespaces } from "../model/cluster-file.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { type NodeHome, nodeName } from "../model/node-layout.ts";
+import type { EnterOptions, NodeHosts } from "./node-hosts.ts";
+import { bootNode, enterNodeCommand, haltNode, initOf } from "./node-init.ts";
+import { remountKubunFiles } from "./node-root.ts";
+import { hasPods, type PodStopOptions, stopPods } from "./stop-pods.ts";
+
+const log = logger("kubun");
+
+/** Milliseconds after which the user learns why a stop takes long. */
+const WAIT_NOTICE_DELAY = 2000;
+
+export class IsolatedHosts implements NodeHosts {
+  readonly sharesMounts = false;
+  readonly #dir: DataDir;
+  readonly #cluster: ClusterFile;
+  readonly #addressOf: (index: number) => string;
+  readonly #booting = new Map<number, Promise<void>>();
+
+  constructor(dir: DataDir, cluster: ClusterFile, addressOf: (index: number) => string) {
+    this.#dir = dir;
+    this.#cluster = cluster;
+    this.#addressOf = addressOf;
+  }
+
+  boot(index: number): Promise<void> {
+    return this.#booting.getOrInsertComputed(index, () =>
+      bootNode(this.#dir, this.#cluster, index, this.#addressOf(index)).finally(() => this.#booting.delete(index)),
+    );
+  }
+
+  /** A node's processes end with its PID 1, as when a pod reboots it. So the attempt to restart one of them boots the node again. */
+  enterCommand(index: number, options?: EnterOptions): string[] {
+    if (initOf(this.#cluster, index)) remountKubunFiles(index);
+    else this.boot(index).catch((error: unknown) => log.error("Failed to boot a node", error, { node: nodeName(this.#cluster, index) }));
+    return enterNodeCommand(this.#cluster, index, options);
+  }
+
+  /** Resolves when no node is booting. */
+  async settled(): Promise<void> {
+    await Promise.allSettled(this.#booting.values());
+  }
+}
+
+/** The runtime knows its containers by their PIDs in the node, so it has to run there. */
+async function stopPodsInNode(dir: DataDir, cluster: ClusterFile, home: NodeHome, options: PodStopOptions): Promise<void> {
+  const { gracePeriod = -1, skipWait, onWaiting } = options;
+  if (gracePeriod === 0 || !hasPods(home) || !initOf(cluster, home.index)) return;
+  const node = nodeName(cluster, home.index);
+  const command = selfCommand("stop-pods", `--data-dir=${dir.path}`, `--index=${home.index}`, `--grace-period=${gracePeriod}`);
+  const notice = setTimeout(() => onWaiting?.(`waiting for the pods of ${node} to stop`), WAIT_NOTICE_DELAY);
+  try {
+    await mustRun([...enterNodeCommand(cluster, home.index), ...command], skipWait && { signal: skipWait });
+  } catch (err) {
+    if (!skipWait?.aborted) log.warn("Failed to stop a node's pods gracefully; killing them", { node, err });
+  } finally {
+    clearTimeout(notice);
+  }
+}
+
+/** Stops the pods, and then halts the nodes. Their kubelets clean up at the next start, as after any reboot. */
+export async function shutDownNodes(
+  dir: DataDir,
+  cluster: ClusterFile,
+  homes: readonly NodeHome[],
+  options: PodStopOptions,
+): Promise<void> {
+  // The nodes of an earlier release have no PID namespace, and share their pods' mounts with this process.
+  if (hasOutdatedNamespaces(cluster)) return stopPods(homes, cluster, options);
+  await Promise.all(homes.map((home) => stopPodsInNode(dir, cluster, home, options)));
+  await Promise.all(homes.map((home) => haltNode(cluster, home)));
+}

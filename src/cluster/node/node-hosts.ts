@@ -1,0 +1,28 @@
+// Where the processes of this machine's nodes run.
+import { enterHostCommand } from "../hosts/namespaces.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+
+export interface EnterOptions {
+  /** The node's cgroup in which the command runs. Each has a CPU share of its own. */
+  cgroup?: "init" | "control-plane" | "addons";
+  /** The file of a network namespace that replaces the node's. */
+  netns?: string | undefined;
+  /** Whether it is a user's command, which gets no access to the machine's files. */
+  isUsers?: boolean;
+}
+
+export interface NodeHosts {
+  /** Whether all nodes have the machine's mount namespace. */
+  readonly sharesMounts: boolean;
+  /** Makes a node's host ready for its processes. Its network namespace must exist. Idempotent. */
+  boot(index: number): Promise<void>;
+  /** Wraps a command so that it runs on a node. Throws while its host is down. */
+  enterCommand(index: number, options?: EnterOptions): string[];
+}
+
+/** The first node is the machine, and the others are network namespaces of it. */
+export const sharedHosts = ({ id }: ClusterFile): NodeHosts => ({
+  sharesMounts: true,
+  boot: async () => {},
+  enterCommand: (index) => (index === 0 ? [] : enterHostCommand(id, index)),
+});
