@@ -75,7 +75,11 @@ const runtimeIndependent: readonly string[] = [
   "health",
   "in-container",
   "install",
+  "isolated-lifecycle",
   "isolated-nodes",
+  "kind",
+  "kind-parity",
+  "node-boundary",
   "long-requests",
   "machine-changes",
   "machines",
@@ -164,7 +168,7 @@ function e2eJobs(file: string, { isExhaustive, runtime, store }: Selection): Job
       tier: "e2e",
       files: [file],
       env: { KUBUN_E2E_RUNTIME: variant.runtime, KUBUN_E2E_STORE: variant.store },
-      isOnline: ["first-run", "install", "node-image", "rehearsal", "release"].includes(name),
+      isOnline: ["first-run", "install", "kind-parity", "node-image", "rehearsal", "release"].includes(name),
       cpu: name === "soak" ? "all" : needingCpu.includes(name) ? "first" : "shared",
     }));
 }

@@ -4,6 +4,7 @@ import fc from "fast-check";
 import { containers, hosts, isExhaustive, lacks } from "../../src/testing/needs.ts";
 import { seed as firstSeed } from "../../src/testing/seed.ts";
 import { clusterActions } from "./support/commands/cluster-actions.ts";
+import { kindActions } from "./support/commands/kind-actions.ts";
 import { joinActions, machineActions } from "./support/commands/machine-actions.ts";
 import { Sequence } from "./support/commands/sequence.ts";
 import type { Fault } from "./support/commands/step.ts";
@@ -11,6 +12,8 @@ import type { Fault } from "./support/commands/step.ts";
 const STEPS = 12;
 /** Seeds that are multiples of this have several machines. */
 const SEVERAL_MACHINES = 7;
+/** Of the others, those that are multiples of this have kind clusters. */
+const KIND_CLUSTERS = 3;
 const TIMEOUT = 3_600_000;
 
 const cases = Number(process.env.KUBUN_CASES ?? (isExhaustive ? 21 : 2));
@@ -32,11 +35,16 @@ const sequences = fc.tuple(...Array.from({ length: STEPS }, () => optional(step,
 for (let seed = firstSeed; seed < firstSeed + cases; seed++) {
   const isSingle = seed % SEVERAL_MACHINES !== 0;
   const names = isSingle ? ["one"] : ["one", "two", "three", "four"].slice(0, seed % 3 === 0 ? 4 : 3);
+  const hasKind = isSingle && seed % KIND_CLUSTERS === 0;
   const actionsAt = (i: number) =>
-    isSingle ? clusterActions : i === 1 || i === 2 ? joinActions : { ...clusterActions, ...machineActions };
+    isSingle
+      ? { ...clusterActions, ...(hasKind && kindActions) }
+      : i === 1 || i === 2
+        ? joinActions
+        : { ...clusterActions, ...machineActions };
 
-  test.skipIf(lacks(...containers, ...hosts, "kubectl", "nft", "etcd"))(
-    `sequence ${seed}, on ${isSingle ? "one machine" : "several machines"}, loses nothing and leaves nothing`,
+  test.skipIf(lacks(...containers, ...hosts, "kubectl", "nft", "etcd", "slirp4netns"))(
+    `sequence ${seed}, on ${isSingle ? "one machine" : "several machines"}${hasKind ? " with kind" : ""}, loses nothing and leaves nothing`,
     async () => {
       let runs = 0;
       const property = fc.asyncProperty(sequences, async (steps) => {

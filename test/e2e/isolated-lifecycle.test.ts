@@ -1,8 +1,12 @@
-// One cluster with isolated nodes, from an unusual start to its deletion. The tests are steps of one story.
+// One cluster with isolated nodes, from an unusual start to its deletion, and one of an earlier release.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { containers, lacks } from "../../src/testing/needs.ts";
+import { join } from "node:path";
+import { containers, exhaustive, lacks } from "../../src/testing/needs.ts";
 import { eventually } from "../../src/testing/until.ts";
+import { program } from "./support/cluster.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
+import { checkOutRelease, releaseInHistory, releases } from "./support/release.ts";
+import { root } from "./support/tools.ts";
 
 const NETWORK = { cniVersion: "1.0.0", name: "own", plugins: [{ type: "bridge", ipam: { type: "host-local", subnet: "192.0.2.0/24" } }] };
 
@@ -45,3 +49,70 @@ describe.skipIf(lacks(...containers, "slirp4netns", "kubectl"))("a cluster with 
     expect(await sh("ls /var/lib/cni/networks/own")).toBe("lock\n");
   });
 });
+
+const CLAIM = { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: { name: "data" } };
+const WRITER = {
+  apiVersion: "v1",
+  kind: "Pod",
+  metadata: { name: "writer" },
+  spec: {
+    volumes: [{ name: "data", persistentVolumeClaim: { claimName: "data" } }],
+    containers: [
+      {
+        name: "box",
+        image: "box:local",
+        command: ["/busybox", "sh", "-c", "trap 'echo stopped >>/data/log; exit' TERM; echo started >>/data/log; sleep 9999 & wait"],
+        volumeMounts: [{ name: "data", mountPath: "/data" }],
+      },
+    ],
+  },
+};
+
+const inHistory = await releaseInHistory(releases.latest);
+
+for (const [title, roles, needs] of [
+  ["a kind cluster", ["control-plane", "worker"], []],
+  ["in test:all, one with three control planes", ["control-plane", "control-plane", "control-plane", "worker"], [exhaustive]],
+] as const)
+  test.skipIf(lacks(...containers, "slirp4netns", "kubectl", inHistory, ...needs))(
+    `${title} of ${releases.latest} keeps its addresses and volumes, and gets the nodes of this version`,
+    async () => {
+      await using release = await checkOutRelease(releases.latest);
+      await using network = await TestNetwork.create();
+      const host = await network.host("laptop");
+      const sh = (script: string, stdin?: object): Promise<string> =>
+        host.sh(`export KUBECONFIG=$HOME/config; ${script}`, { stdin: JSON.stringify(stdin), timeout: 300_000 });
+      const addresses = () =>
+        sh(`kubectl get nodes -o jsonpath='{..addresses} {..podCIDRs}'; kubectl get endpointslice kubernetes -o jsonpath={..port}
+          kubectl config view -o jsonpath={..server}`);
+      const expectLog = (text: string) =>
+        eventually(async () => expect(await sh("kubectl exec writer -- /busybox cat /data/log")).toBe(text));
+
+      host.install(release.program);
+      // The release's packages are links to these directories.
+      const extraMounts = [join(root, "node_modules"), join(root, ".cache/tools")].map((path) => ({
+        hostPath: path,
+        containerPath: path,
+        readOnly: true,
+      }));
+      await sh("kubun kind create cluster --config -", {
+        kind: "Cluster",
+        apiVersion: "kind.x-k8s.io/v1alpha4",
+        nodes: roles.map((role) => ({ role, extraMounts })),
+      });
+      await sh("mkdir box; cp $(command -v busybox) box; kubun image build box -t box:local --name kind");
+      const claim = { ...CLAIM, spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Mi" } } } };
+      await sh("kubectl create -f -", { apiVersion: "v1", kind: "List", items: [claim, WRITER] });
+      await expectLog("started\n");
+      const before = await addresses();
+
+      host.install(program);
+      expect(await sh("kubun up --detach --name kind")).toContain("an earlier release started it");
+      await expectLog("started\nstopped\nstarted\n");
+      expect(await addresses()).toBe(before);
+      await eventually(() => sh("kubectl exec writer -- /busybox nslookup -type=a kubernetes.default.svc.cluster.local"));
+      expect(await sh("kubun hosts exec --name kind kind-worker -- cat /proc/1/root/etc/hostname")).toBe("kind-worker\n");
+      await sh("kubun status --name kind; kubun kind delete cluster");
+    },
+    900_000,
+  );

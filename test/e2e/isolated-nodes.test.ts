@@ -70,8 +70,17 @@ const WRITER = `
   const { appendFileSync } = require("fs"), name = process.env.NODE;
   for (const dir of ["/node-etc", "/data", "/shared"]) appendFileSync(dir + "/written", name + "\\n");
   process.on("SIGTERM", () => process.exit(appendFileSync("/shared/stopped", name + "\\n")));
-  Bun.serve({ port: 8080, fetch: () => new Response(name) });
+  Bun.serve({ port: 8080, idleTimeout: 0, fetch: () => new Response(name) });
   await Bun.udpSocket({ port: 8080, socket: { data: (socket, _, port, address) => socket.send(name, port, address) } });`;
+
+/** Prints how many of 2,000 clients get the second node's answer. All connect before the first one asks. */
+const MANY_CLIENTS = `
+  const { once } = require("events");
+  const clients = Array.from({ length: 2000 }, () => require("net").connect(8001, "127.0.0.1"));
+  await Promise.all(clients.map((client) => once(client, "connect")));
+  const ask = (client) => (client.write("GET / HTTP/1.1\\r\\nHost: a\\r\\n\\r\\n"), Promise.race([once(client, "data"), once(client, "close")]));
+  console.log((await Promise.all(clients.map(ask))).filter((answer) => String(answer).endsWith("second")).length);
+  process.exit();`;
 
 const hostPaths = Object.entries({ "node-etc": "/etc", data: "/mnt/data", shared: "/run/shared" });
 const labels = { app: "writer" };
@@ -183,6 +192,14 @@ describe.skipIf(lacks(...containers, "setpriv", "newuidmap", "slirp4netns", "cur
       ),
     );
     await sh(`test -d ${path}; kubun hosts exec first -- test ! -e ${path} -a -e ${MOUNT_IN_TMP}/mine`);
+  });
+
+  test("a mapping holds 2,000 connections at once, while the control plane and the main process stand still", async () => {
+    const { components } = JSON.parse(await root("kubun status -o json")) as { components: { node: string; pid: number }[] };
+    const pids = [...new Set(components.filter(({ node }) => node === "").map(({ pid }) => pid))].join(" ");
+    await root(`kill -STOP ${pids}`);
+    await using _ = { [Symbol.asyncDispose]: async () => void (await root(`kill -CONT ${pids}`)) };
+    expect(await host.ok([process.execPath, "-e", MANY_CLIENTS], { timeout: 100_000 })).toBe("2000\n");
   });
 
   test("each node has its own settings", async () => {

@@ -10,9 +10,10 @@ const CONFIG = `${HEAD}
 name: ci
 nodes:
 - extraMounts: [{ hostPath: policy.yaml, containerPath: /etc/policy.yaml }, { hostPath: audit, containerPath: /audit }]
+  extraPortMappings: [{ containerPort: 6443, hostPort: 16443 }]
 - role: worker
   labels: { tier: web }
-  extraMounts: [{ hostPath: site, containerPath: /site }]
+  extraMounts: [{ hostPath: site, containerPath: /site }, { hostPath: logs, containerPath: /var/log }]
   extraPortMappings: [{ containerPort: 8080, hostPort: 80 }]
 kubeadmConfigPatches:
 - |
@@ -72,6 +73,7 @@ describe.skipIf(lacks(...containers, "sudo", "setpriv", "slirp4netns", "kubectl"
       "ci-control-plane  110 node-role.kubernetes.io/control-plane;ci-worker web 7 ;",
     );
     expect(await user("kind get kubeconfig -n ci >own; kubectl --kubeconfig own get --raw /version")).toContain("v1.36.");
+    expect(await user("kubectl --server https://127.0.0.1:16443 get --raw /readyz")).toBe("ok");
     await user("test -s audit/log");
     expect(await user("kubectl api-versions")).not.toContain("metrics.k8s.io");
   });
@@ -83,6 +85,7 @@ describe.skipIf(lacks(...containers, "sudo", "setpriv", "slirp4netns", "kubectl"
     expect(await user("kind load image-archive box.tar -n ci --nodes ci-worker")).toBe('Image: "docker.io/library/box:1" loaded\n');
     await user(`echo hello >site/index.html; echo '${POD}' | kubectl create -f -; kubectl wait --for=condition=Ready --timeout=2m pod/web`);
     expect(await user("curl -s --retry 5 --retry-all-errors http://127.0.0.1")).toBe("hello\n");
+    await user("sudo sh -c 'test -s logs/pods/default_web_*/web/0.log'");
   });
 
   test("export logs saves those of components and pods", async () => {
@@ -90,22 +93,30 @@ describe.skipIf(lacks(...containers, "sudo", "setpriv", "slirp4netns", "kubectl"
     const files = (await user("cd saved; find * -type f -size +0")).split("\n");
     expect(files).toEqual(expect.arrayContaining(["logs/kubun.log", "pods/default_web_web.log", "events.txt"]));
     expect(files).not.toContain("errors.txt");
+    expect(await user("find saved ! -user jo")).toBe("");
+    // A cluster does not warn about its own defaults, or about the order of its own start.
+    expect(await user("cat saved/logs/*")).not.toMatch(/--runtime-config|imported images|static pod path/);
   });
 
   test("a creation that fails leaves nothing, and spares an existing cluster", async () => {
     expect(await failure("kind create cluster -n ci")).toContain('node(s) already exist for a cluster with the name "ci"');
-    expect(await failure(`echo '${CONFIG}' | kind create cluster -n second --config -`)).toContain("nodes[1].extraPortMappings[0]");
+    expect(await failure(`echo '${CONFIG}' | kind create cluster -n second --config -`)).toMatch(
+      /nodes\[1\]\.extraPortMappings: port 80 is not open on the machine: it is in use/,
+    );
     expect(await failure("setpriv --no-new-privs kind create cluster")).toContain("run 'sudo -v' first");
     expect(await user("kind get clusters; kubectl config current-context")).toBe("ci\nkind-ci\n");
   });
 
-  test("commands on a stopped cluster say how to start it", async () => {
+  test("commands on a stopped cluster say how to start it, and its logs can be exported", async () => {
     await user('sudo "$(command -v kubun)" down --name ci --grace-period 0');
     const notice = /cluster "ci" is stopped: start it with 'sudo \S+ up --detach --name ci'/;
     expect(await failure("kind create cluster -n ci")).toMatch(notice);
     for (const command of ["get clusters", "get nodes -n ci", "export kubeconfig -n ci"])
       expect(await user(`kind ${command}`)).toMatch(notice);
     expect(await user("kind get clusters 2>/dev/null")).toBe("ci\n");
+    expect(await user("kind export logs stopped -n ci >/dev/null 2>&1; cat stopped/pods/default_web_web.log")).toContain("url:/");
+    await user(/'(sudo .*)'/.exec(await user("kind get clusters"))![1]!);
+    expect(await user("curl -s --retry 60 --retry-delay 1 --retry-all-errors http://127.0.0.1")).toBe("hello\n");
   });
 
   test("delete removes the contexts, can be repeated, and spares kubun's own clusters", async () => {

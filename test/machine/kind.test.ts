@@ -1,6 +1,7 @@
 // `kind create cluster` on Debian 13 with Docker: as on a hosted runner of GitHub Actions, and then rootless.
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { lacks } from "../../src/testing/needs.ts";
+import { MACHINE_STATE, PREPARE_MACHINE, runNodeAgents } from "../e2e/support/node-agents.ts";
 import { CURL, WAIT } from "./support/steps.ts";
 import { quote, TEST_TIMEOUT, VirtualMachine, virtualMachines } from "./support/virtual-machine.ts";
 
@@ -80,10 +81,22 @@ describe.skipIf(lacks(...virtualMachines))("kind on Debian 13 with Docker", () =
     return created;
   }
 
+  /** Node agents act on their node. kured would otherwise reboot this machine. */
+  async function runAgents(): Promise<void> {
+    const before = await vm.root(MACHINE_STATE);
+    await using cleanup = new AsyncDisposableStack();
+    cleanup.defer(async () => void (await asUser("kind delete cluster")));
+    await asUser("kind create cluster; kind load docker-image box:local");
+    const withSudo = 'kubun() { if [ -e /var/lib/kubun/clusters/kind ]; then sudo bin/kubun "$@"; else bin/kubun "$@"; fi; }';
+    await runNodeAgents((script) => asUser(`set +o pipefail; ${withSudo}\n${script}`), { productDelay: 600_000 });
+    await cleanup.disposeAsync();
+    expect(await vm.root(MACHINE_STATE)).toBe(before);
+  }
+
   beforeAll(async () => {
     vm = await VirtualMachine.create();
     await vm.boot();
-    await vm.root(PREPARE);
+    await vm.root(PREPARE + PREPARE_MACHINE);
     await vm.user("bin/kubun kind link ~/tools");
   });
   afterAll(() => vm?.[Symbol.asyncDispose]());
@@ -98,8 +111,12 @@ describe.skipIf(lacks(...virtualMachines))("kind on Debian 13 with Docker", () =
     expect(await runJob()).toContain("Using sudo");
   });
 
+  test("node agents leave the machine unchanged, with sudo", runAgents);
+
   test("without sudo, it runs rootless", async () => {
     await vm.root("sysctl -w kernel.unprivileged_userns_clone=1; rm /etc/sudoers.d/no-password");
     expect(await runJob()).not.toContain("sudo");
   });
+
+  test("node agents leave the machine unchanged, rootless", runAgents);
 });

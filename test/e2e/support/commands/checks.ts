@@ -14,7 +14,7 @@ function assertSame(actual: Iterable<unknown>, expected: Iterable<unknown>, what
 }
 
 /** The documented fields of cluster.json. */
-export const recordOf = ({ machine, dir }: Place): { pid?: number; server?: string } =>
+export const recordOf = ({ machine, dir }: Place): { pid?: number; server?: string; namespaces?: { holder: { pid: number } } } =>
   JSON.parse(machine.read(`${dir}/cluster.json`) ?? "{}");
 
 export function checkVolumeData(model: Model): void {

@@ -7,7 +7,7 @@ import { type Contents, type Model, type Part, type Place, slots } from "./model
 import { type Action, action, remedyIn, type Step, type World } from "./step.ts";
 import { addLocalVolume, addSharedVolume } from "./writes.ts";
 
-const FIRST_VERSION = 35;
+export const FIRST_VERSION = 35;
 const LAST_VERSION = 38;
 const BUSY_PORT = 7443;
 const ETCD = "http://127.0.0.1:12379";
@@ -27,7 +27,7 @@ const isAlone = ({ role, cluster, fate }: Part): boolean => role === "first" && 
 /** Those whose data is current. */
 const sources = ({ model }: World): Part[] => model.parts.filter((part) => model.servers.includes(part) || isAlone(part));
 
-const freeSlots = (model: Model, name: string, all: readonly Omit<Place, "machine">[]) =>
+export const freeSlots = (model: Model, name: string, all: readonly Omit<Place, "machine">[]) =>
   all.filter((slot) => !model.parts.some(({ machine, dir }) => machine.name === name && dir === slot.dir));
 
 /** Where a copy can go. With several machines, the other slots are for the cluster that they form. */
@@ -237,7 +237,10 @@ export const clusterActions: Record<string, Action> = {
   token: action(
     1,
     ({ model }) => model.servers,
-    (step, part) => step.run(part, `kubun token create ${part.flag}`, { isAtomic: true }),
+    (step, part) =>
+      part.isKind
+        ? step.refused(part, `kubun token create ${part.flag}`)
+        : step.run(part, `kubun token create ${part.flag}`, { isAtomic: true }),
   ),
 
   "switch a machine off": action(

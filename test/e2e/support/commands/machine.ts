@@ -20,9 +20,10 @@ const PROCESSES = "grep -lasE -e '-[-]data-dir=|-[-]detached-child' /proc/[0-9]*
 /** Prints all that a cluster may leave behind. */
 const TRACES = `ip -o link | cut -d: -f2; ip route; nft list tables; cat /proc/sys/net/ipv4/ip_forward
 cut -d' ' -f5 /proc/self/mountinfo | grep -vx /run/netns; ${PROCESSES}
+grep -lasE 'forward-port[s]|slirp4netn[s]|214748364[7]' /proc/[0-9]*/cmdline || true
 find /sys/fs/cgroup -maxdepth 2 -name 'kubun*'
 find /var/lib /run/kubun -type f -size +0 ! -name '*.backup*' 2>/dev/null || true
-grep -hs kubun- ~/.kube/config || true`;
+grep -hs -e kubun- -e kind- ~/.kube/config || true`;
 
 export class Machine {
   readonly name: string;

@@ -34,6 +34,8 @@ export interface Contents {
   cluster: Cluster;
   readonly node: string;
   readonly hasNode: boolean;
+  /** Whether `kubun kind` created it, or its original. */
+  readonly isKind?: boolean | undefined;
   /** The minor version of Kubernetes. */
   version: number;
   /** What was last written to each of its volumes, by path below the data directory. */
@@ -69,11 +71,11 @@ export class Model {
   }
 
   /** A new generation with one control plane machine. */
-  copyOf({ cluster, node, hasNode, version, files }: Contents, lineage = cluster.lineage): Contents {
+  copyOf({ cluster, node, hasNode, isKind, version, files }: Contents, lineage = cluster.lineage): Contents {
     const { secrets, claims, nodes } = cluster;
     const borrowed = new Set([...claims].filter((name) => name.startsWith("shared")));
     const copy = { ...structuredClone({ secrets, claims, nodes }), lineage, generation: this.next(), borrowed, members: new Set([node]) };
-    return { cluster: copy, node, hasNode, version, files: new Map(files) };
+    return { cluster: copy, node, hasNode, isKind, version, files: new Map(files) };
   }
 
   add({ machine, dir, flag }: Place, contents: Contents, role: Part["role"], isRunning: boolean): Part {

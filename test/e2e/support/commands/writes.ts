@@ -37,8 +37,9 @@ export async function addSharedVolume(model: Model, server: Part): Promise<void>
 /** Chooses the node as the scheduler does, which saves a pod. */
 export async function addLocalVolume(model: Model, part: Part): Promise<void> {
   const [server] = model.serversOf(part.cluster);
-  const volume = await claim(server!, `local-${model.next()}`, {}, { "volume.kubernetes.io/selected-node": part.node });
-  part.files.set(`node/volumes/${volume}/data`, "");
+  const name = `local-${model.next()}`;
+  const volume = await claim(server!, name, {}, { "volume.kubernetes.io/selected-node": part.node });
+  part.files.set(`node/volumes/${volume}${part.isKind ? `_default_${name}` : ""}/data`, "");
 }
 
 async function release(server: Part, name: string): Promise<void> {
