@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { withConfigFlag } from "../src/cmd/model/flag-file.ts";
 import { parseFlags } from "../src/cmd/model/flags.ts";
 import { commandOf } from "../src/cmd/names.ts";
-import { blocksOf, callsOf, pages } from "./doc-blocks.ts";
+import { blocksOf, callsOf, firstLineNotPrinted, pages } from "./doc-blocks.ts";
 
 test("kubun commands are found in shell text", () => {
   const text = [
@@ -23,6 +23,14 @@ test("kubun commands are found in shell text", () => {
     { page: "x.md", line: 3, text: "sleep 1d\n", test: "alone", stays: true, first: "cd /", check: "pwd" },
     { page: "x.md", line: 7, text: "ls\n" },
   ]);
+});
+
+test("shown output may differ in numbers and omit text, but not differ in words, versions or order", () => {
+  const printed = "NAME  AGE  VERSION\nvm    12s  v1.37.3\nSaved to /home/jo/dev.backup\n";
+  expect(firstLineNotPrinted("NAME AGE VERSION\n…\nvm 1s v1.37.3\n\nSaved to …/dev.backup\n", printed)).toBeUndefined();
+  expect(firstLineNotPrinted("vm 1s v1.36.0\n", printed)).toBe("vm 1s v1.36.0");
+  expect(firstLineNotPrinted("NAME AGE\n", printed)).toBe("NAME AGE");
+  expect(firstLineNotPrinted("vm …\nNAME …\n", printed)).toBe("NAME …");
 });
 
 test("every block of the pages is run by a test, or says why not", () => {

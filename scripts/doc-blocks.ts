@@ -2,10 +2,12 @@
 // test/e2e/docs.test.ts runs it:
 //   <!-- test: cluster -->            on the cluster that the README starts
 //   <!-- test: alone -->              on the page's own machine, without a cluster
+//   <!-- test: alone, as root -->     the page's shell is root's, not that of a user with sudo
 //   <!-- test: alone, stays -->       its last command runs until it is stopped
 //   <!-- test: alone, first: LINE --> after setup commands that a reader does not need
 //   <!-- test: alone, then: LINE -->  before commands that check what the page claims
 //   <!-- no test: REASON -->
+// A text block directly below a shell block is its output, and is compared with what it prints.
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
@@ -17,6 +19,9 @@ export interface Block {
   readonly line: number;
   readonly text: string;
   readonly test?: "cluster" | "alone";
+  readonly asRoot?: true;
+  /** The output that the page shows. */
+  readonly shown?: string;
   /** Its last command runs until it is stopped. */
   readonly stays?: true;
   /** Setup commands that the page does not show. */
@@ -35,13 +40,15 @@ export const pages = [
 ].filter((name) => name.endsWith(".md"));
 
 /** Parses the comment before a block. */
-function markOf(comment = ""): Pick<Block, "test" | "stays" | "first" | "check" | "untested"> {
+function markOf(comment = ""): Pick<Block, "test" | "asRoot" | "stays" | "first" | "check" | "untested"> {
   const [, untested] = /^no test: (.+)$/.exec(comment) ?? [];
   if (untested) return { untested };
-  const [, where, stays, first, check] = /^test: (cluster|alone)(, stays)?(?:, first: (.+?))?(?:, then: (.+))?$/.exec(comment) ?? [];
+  const [, where, asRoot, stays, first, check] =
+    /^test: (cluster|alone)(, as root)?(, stays)?(?:, first: (.+?))?(?:, then: (.+))?$/.exec(comment) ?? [];
   if (!where) return {};
   return {
     test: where as "cluster" | "alone",
+    ...(asRoot ? { asRoot: true } : {}),
     ...(stays ? { stays: true } : {}),
     ...(first ? { first } : {}),
     ...(check ? { check } : {}),
@@ -49,12 +56,34 @@ function markOf(comment = ""): Pick<Block, "test" | "stays" | "first" | "check" 
 }
 
 export const blocksOf = (page: string, markdown = readFileSync(join(root, page), "utf8")): Block[] =>
-  [...markdown.matchAll(/(?:<!-- ((?:no )?test: .*) -->\n)?^```sh\n([\s\S]*?)^```$/gm)].map((match) => ({
+  [...markdown.matchAll(/(?:<!-- ((?:no )?test: .*) -->\n)?^```sh\n([\s\S]*?)^```$(?:\n\n```text\n([\s\S]*?)^```$)?/gm)].map((match) => ({
     page,
     line: markdown.slice(0, match.index + match[0].indexOf("```sh\n")).split("\n").length + 1,
     text: match[2]!,
+    ...(match[3] ? { shown: match[3] } : {}),
     ...markOf(match[1]),
   }));
+
+/** `…` stands for any text. A word with a digit, such as an age or an ID, stands for any word, unless it ends in a version. */
+function patternOf(line: string): RegExp {
+  const varies = (word: string): boolean => /\d/.test(word) && !/(?<![\d.])\d+\.\d+\.\d+\.?$/.test(word);
+  const words = line.trim().split(/\s+/);
+  const patterns = words.map((word) => (varies(word) ? "\\S+" : RegExp.escape(word).replaceAll("…", ".*")));
+  return new RegExp(`^\\s*${patterns.join("\\s+")}\\s*$`);
+}
+
+/** Returns the first line of `shown` that `printed` does not have after the lines before it. */
+export function firstLineNotPrinted(shown: string, printed: string): string | undefined {
+  let rest = printed.split("\n");
+  for (const line of shown.split("\n").filter((line) => line.trim())) {
+    if (line === "…") continue;
+    const pattern = patternOf(line);
+    const at = rest.findIndex((candidate) => pattern.test(candidate));
+    if (at < 0) return line;
+    rest = rest.slice(at + 1);
+  }
+  return undefined;
+}
 
 /** Returns the arguments of each kubun command in a shell script. Variables are not expanded. */
 export function callsOf(text: string): string[][] {
