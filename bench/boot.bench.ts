@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { executable } from "../src/testing/executable.ts";
-import { compileCommit } from "./baseline.ts";
+import { baselineExecutable } from "./baseline.ts";
 import { clusterMiB, ok, root } from "./cluster.ts";
 import { Lines } from "./lines.ts";
 import type { BenchOptions, Row } from "./report.ts";
@@ -77,8 +77,7 @@ const metrics: readonly [figure: keyof Figures, title: string, unit: string, aim
 ];
 
 export default async function boot({ quick, baseline }: BenchOptions): Promise<Row[]> {
-  await using cleanup = new AsyncDisposableStack();
-  const programs = baseline ? [executable, await compileCommit(baseline, cleanup)] : [executable];
+  const programs = baseline ? [executable, await baselineExecutable(baseline)] : [executable];
   const lines = new Lines("boot");
   for (let round = 0; round < (quick ? 3 : 7); round++)
     for (const program of programs) {

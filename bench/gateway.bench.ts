@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ok, run } from "../test/e2e/support/cluster.ts";
 import { BACKEND_PORT, type Contender, HOST, IP, kubun, prepareContenders } from "./gateway/proxies.ts";
-import { Lines } from "./lines.ts";
+import { type Figure, rowsBesidePeers } from "./lines.ts";
 import { cpuSecondsOf, memoryOf, until } from "./processes.ts";
 import type { BenchOptions, Row } from "./report.ts";
 
@@ -25,8 +25,6 @@ const loads: readonly Load[] = [
 
 const WARM_UP_SECONDS = 4;
 const ROUND_SECONDS = 2;
-
-type Figure = Parameters<Lines["add"]> extends [boolean, ...infer Rest] ? Rest : never;
 
 const h2load = ({ port }: Contender, { tls, path, flags }: Load) => [
   "h2load",
@@ -55,7 +53,7 @@ async function measure(command: string[], pid: number, { name }: Load, seconds: 
   ];
 }
 
-export default async function gateway({ quick }: BenchOptions): Promise<Row[]> {
+export default async function gateway({ quick, only, baseline }: BenchOptions): Promise<Row[]> {
   await using cleanup = new AsyncDisposableStack();
   const dir = mkdtempSync(join(tmpdir(), "kubun-bench-"));
   cleanup.defer(() => rmSync(dir, { recursive: true, force: true }));
@@ -77,8 +75,13 @@ export default async function gateway({ quick }: BenchOptions): Promise<Row[]> {
   cleanup.defer(async () => void (await run([...inside, ...kubun, "down", "--purge", data])));
   await ok([...inside, ...kubun, "up", "--detach", "--control-plane-only", data], { timeout: 120_000 });
   start([process.execPath, join(import.meta.dirname, "gateway/backend.ts"), IP, String(BACKEND_PORT)]);
-  const contenders = await prepareContenders(dir, join(dir, "data/admin.kubeconfig"), inside);
-  const running = contenders.map((contender) => ({ contender, pid: start(contender.command), figures: [] as Figure[] }));
+  const contenders = await prepareContenders(dir, join(dir, "data/admin.kubeconfig"), inside, baseline);
+  const running = contenders.map((contender) => ({
+    contender,
+    title: contender.name,
+    pid: start(contender.command),
+    figures: [] as Figure[],
+  }));
 
   for (const { contender, pid, figures } of running) {
     const probe = [...inside, ...h2load(contender, { ...loads[1]!, flags: [] })];
@@ -86,8 +89,8 @@ export default async function gateway({ quick }: BenchOptions): Promise<Row[]> {
     figures.push([memoryOf([pid]).rss, "resident memory, idle", "MiB", "", false]);
   }
   // The first round warms up.
-  for (let round = 0; round <= (quick ? 1 : 5); round++)
-    for (const load of loads)
+  for (let round = 0; round <= (quick ? 1 : 7); round++)
+    for (const load of loads.filter(({ name }) => only.test(name)))
       for (const { contender, pid, figures } of running) {
         const seconds = round === 0 ? WARM_UP_SECONDS : ROUND_SECONDS;
         const found = await measure([...inside, ...h2load(contender, load)], pid, load, quick ? 1 : seconds, join(dir, "requests.log"));
@@ -95,10 +98,5 @@ export default async function gateway({ quick }: BenchOptions): Promise<Row[]> {
       }
 
   const [own, ...peers] = running;
-  return (peers.length > 0 ? peers : [undefined]).flatMap((peer) => {
-    const lines = new Lines("gateway");
-    for (const figure of own!.figures) lines.add(true, ...figure);
-    for (const figure of peer?.figures ?? []) lines.add(false, ...figure);
-    return lines.rows(peer?.contender.name ?? null);
-  });
+  return rowsBesidePeers("gateway", own!, peers);
 }

@@ -1,11 +1,11 @@
 // A CI job with a large image on three nodes: create the cluster, load or pull the image, run it, and delete the cluster.
 // `--only` matches a size and a peer: "x1 tar", "x1 containerd", "x1 baseline", and the same with "x10".
-import { constants, copyFileSync, existsSync, mkdirSync, mkdtempSync, renameSync } from "node:fs";
+import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { executable } from "../src/testing/executable.ts";
-import { compileCommit } from "./baseline.ts";
-import { ok, root } from "./cluster.ts";
+import { baselineExecutable } from "./baseline.ts";
+import { ok } from "./cluster.ts";
 import { jobImage } from "./job/image.ts";
 import { type Figures, measureContainerd, measureKubun, measureTar } from "./job/programs.ts";
 import { titleWithVersion } from "./peers.ts";
@@ -26,17 +26,6 @@ const metrics: readonly [figure: keyof Figures, metric: string, unit: string, ai
   ["delete", "delete", "s", "3"],
   ["disk", "disk after the pull, with the cache", "MiB", "700"],
 ];
-
-/** Compiles a commit once. */
-async function baselineExecutable(commit: string): Promise<string> {
-  const file = join(root, ".cache/bench-job", (await ok(["git", "-C", root, "rev-parse", commit])).trim(), "kubun");
-  if (existsSync(file)) return file;
-  await using cleanup = new AsyncDisposableStack();
-  mkdirSync(dirname(file), { recursive: true });
-  copyFileSync(await compileCommit(commit, cleanup), `${file}.partial`, constants.COPYFILE_FICLONE);
-  renameSync(`${file}.partial`, file);
-  return file;
-}
 
 async function inTempDir(title: string, measure: (dir: string) => Promise<Figures>): Promise<Figures> {
   const dir = mkdtempSync(join(tmpdir(), "kubun-bench-"));

@@ -9,6 +9,15 @@ interface Line {
   peer: number[];
 }
 
+/** One sample of a metric. */
+export type Figure = [value: number, metric: string, unit: string, aim: string, higherIsBetter?: boolean];
+
+/** The samples of kubun or of a peer. */
+export interface Samples {
+  title: string;
+  figures: Figure[];
+}
+
 /** The metrics of one comparison, in order of first appearance. */
 export class Lines {
   readonly #lines = new Map<string, Line>();
@@ -50,4 +59,14 @@ export class Lines {
       };
     });
   }
+}
+
+/** Returns the rows for each peer in turn, or kubun's alone if there is no peer. */
+export function rowsBesidePeers(name: string, own: Samples, peers: readonly Samples[]): Row[] {
+  return (peers.length > 0 ? peers : [undefined]).flatMap((peer) => {
+    const lines = new Lines(name);
+    for (const figure of own.figures) lines.add(true, ...figure);
+    for (const figure of peer?.figures ?? []) lines.add(false, ...figure);
+    return lines.rows(peer?.title ?? null);
+  });
 }

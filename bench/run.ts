@@ -8,10 +8,12 @@ import { ExecutableCache } from "../src/cmd/executable/cache.ts";
 import { bool, parseFlags, text, UsageError } from "../src/cmd/model/flags.ts";
 import { type Benchmark, type Row, table } from "./report.ts";
 
+const withBaseline = ["boot", "gateway", "job", "streams"];
+
 const flags = {
   quick: bool(false, "end within a minute"),
   only: text("REGEX", "", "run only the workloads or groups of rows whose names match"),
-  baseline: text("COMMIT", "", "compare boot or job with the executable of this commit"),
+  baseline: text("COMMIT", "", `compare with the executable of this commit: ${withBaseline.join(", ")}`),
   json: text("FILE", "", "write the rows there too"),
 };
 
@@ -28,8 +30,8 @@ try {
   }
   const unknown = args.find((a) => !names.includes(a));
   if (unknown !== undefined) throw new UsageError(`no benchmark ${JSON.stringify(unknown)}; there are: ${names.join(", ")}`);
-  if (values.baseline && args.length > 0 && !args.includes("boot") && !args.includes("job"))
-    throw new UsageError("--baseline applies only to the benchmarks boot and job");
+  if (values.baseline && args.length > 0 && !args.some((name) => withBaseline.includes(name)))
+    throw new UsageError(`--baseline applies only to the benchmarks ${withBaseline.join(", ")}`);
   installPackages(benchPackages);
   await new ExecutableCache(join(import.meta.dirname, "..")).build();
   const rows: Row[] = [];

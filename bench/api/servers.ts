@@ -66,11 +66,11 @@ export class Server implements AsyncDisposable {
   }
 
   /** Starts etcd and the API server. Resolves with the milliseconds until it is ready. */
-  async up(): Promise<number> {
+  async up(apiServerFlags: readonly string[] = []): Promise<number> {
     const startedAt = performance.now();
     const peer = `http://127.0.0.1:${this.#peerPort}`;
     this.#spawnStore(["--name=m0", `--initial-advertise-peer-urls=${peer}`, `--initial-cluster=m0=${peer}`]);
-    this.#spawnApiServer(["--authorization-mode=Node,RBAC"]);
+    this.#spawnApiServer(["--authorization-mode=Node,RBAC", ...apiServerFlags]);
     // Poll slowly, because each request costs the server a TLS handshake.
     await this.#waitUntilOk(() => this.request("/readyz"), 10);
     return performance.now() - startedAt;

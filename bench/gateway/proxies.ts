@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { issueCertificate } from "../../src/platform/crypto/certificate.ts";
 import { executable } from "../../src/testing/executable.ts";
 import { ok } from "../../test/e2e/support/cluster.ts";
+import { baselineExecutable } from "../baseline.ts";
 import { findPeer, type Peer } from "../peers.ts";
 
 /** An address in the benchmark's network namespace, because an EndpointSlice cannot have a loopback address. */
@@ -27,7 +28,8 @@ function file(dir: string, name: string, text: string): string {
   return join(dir, name);
 }
 
-function ours(dir: string, kubeconfig: string, pair: { cert: string; key: string }): Contender & { objects: string } {
+/** Writes the objects that configure kubun's gateway, and returns the file. */
+function writeObjects(dir: string, pair: { cert: string; key: string }): string {
   const metadata = { name: "bench" };
   const backend = { service: { name: "bench", port: { number: 80 } } };
   const items = [
@@ -48,13 +50,17 @@ function ours(dir: string, kubeconfig: string, pair: { cert: string; key: string
       spec: { tls: [{ secretName: "bench" }], rules: [{ host: HOST, http: { paths: [{ path: "/", pathType: "Prefix", backend }] } }] },
     },
   ];
-  const flags = [`--kubeconfig=${kubeconfig}`, `--advertise-address=${IP}`, "--ingress-http-port=9000", "--ingress-https-port=9001"];
-  return {
-    name: "kubun",
-    port: 9000,
-    command: [...kubun, "gateway", ...flags],
-    objects: file(dir, "objects.json", JSON.stringify({ apiVersion: "v1", kind: "List", items })),
-  };
+  return file(dir, "objects.json", JSON.stringify({ apiVersion: "v1", kind: "List", items }));
+}
+
+function gateway(name: string, program: string, kubeconfig: string, port: number): Contender {
+  const flags = [
+    `--kubeconfig=${kubeconfig}`,
+    `--advertise-address=${IP}`,
+    `--ingress-http-port=${port}`,
+    `--ingress-https-port=${port + 1}`,
+  ];
+  return { name, port, command: [program, "gateway", ...flags] };
 }
 
 function traefik({ path, title }: Peer, dir: string): Contender {
@@ -99,8 +105,17 @@ http {
   return { name: title, port: 9020, command: [path, "-e", "stderr", "-c", file(dir, "nginx.conf", config)] };
 }
 
-/** Ours first, then the peers that are installed. @param inside runs a command in the namespace of the cluster */
-export async function prepareContenders(dir: string, kubeconfig: string, inside: readonly string[]): Promise<Contender[]> {
+/**
+ * Ours first, then the peers that are installed.
+ * @param inside runs a command in the namespace of the cluster
+ * @param baseline an earlier commit to add as a peer, or ""
+ */
+export async function prepareContenders(
+  dir: string,
+  kubeconfig: string,
+  inside: readonly string[],
+  baseline: string,
+): Promise<Contender[]> {
   const pair = issueCertificate({
     commonName: HOST,
     hosts: [HOST],
@@ -109,11 +124,12 @@ export async function prepareContenders(dir: string, kubeconfig: string, inside:
   });
   file(dir, "tls.crt", pair.cert);
   file(dir, "tls.key", pair.key);
-  const gateway = ours(dir, kubeconfig, pair);
-  await ok([...inside, "kubectl", `--kubeconfig=${kubeconfig}`, "create", "-f", gateway.objects]);
+  await ok([...inside, "kubectl", `--kubeconfig=${kubeconfig}`, "create", "-f", writeObjects(dir, pair)]);
+  const gateways = [gateway("kubun", executable, kubeconfig, 9000)];
+  if (baseline) gateways.push(gateway(`kubun at ${baseline}`, await baselineExecutable(baseline), kubeconfig, 9030));
   const peers = [
     [traefik, findPeer("traefik", "version")],
     [nginx, findPeer("nginx", "-v")],
   ] as const;
-  return [gateway, ...peers.flatMap(([make, peer]) => (peer ? [make(peer, dir)] : []))];
+  return [...gateways, ...peers.flatMap(([make, peer]) => (peer ? [make(peer, dir)] : []))];
 }

@@ -24,7 +24,7 @@ export class Kubun implements Side {
   }
 
   async withNode(parts: AsyncDisposableStack): Promise<Cluster> {
-    const data = await this.#up(parts, ["--pod-cidr=10.245.0.0/16", "--service-cidr=10.97.0.0/16", "--runtime=embedded"]);
+    const data = await this.#up(parts, ["--runtime=embedded"]);
     const archive = join(scratchDirectory(parts), "busybox.tar");
     await Bun.write(archive, await busyboxArchive([IMAGE]));
     await mustRun([this.#program, "image", "import", `--data-dir=${data}`, archive]);

@@ -9,7 +9,7 @@ import { cpuSecondsOf, memoryOf, until } from "../processes.ts";
 
 export interface Cluster {
   kubeconfig: string;
-  /** The control plane's processes. */
+  /** The processes of the control plane, and of a real node's kubelet and runtime. */
   pids: readonly number[];
 }
 

@@ -5,6 +5,7 @@ import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import type * as core from "../../src/api/gen/core/v1.ts";
 import { nodes } from "../../src/client/resources.ts";
+import { Pki } from "../../src/cluster/certificates/pki.ts";
 import { dial } from "../../src/kubelet/cri/client.ts";
 import { startContainerd } from "../../src/kubelet/testing/containerd.ts";
 import { createCgroup } from "../../src/platform/linux/cgroup.ts";
@@ -83,10 +84,16 @@ export class Upstream implements Side {
     console.error(`the runtime is ${findPeer("containerd")?.title}`);
     parts.use(keepKernelParameters());
     const dir = scratchDirectory(parts);
-    const starting = [this.#controlPlane(parts), startContainerd({ hostPorts: false }).then((runtime) => parts.use(runtime))] as const;
+    const pki = Pki.open(join(dir, "client"));
+    pki.leaf({ name: "apiserver", commonName: "kube-apiserver", organizations: ["system:masters"] });
+    const kubeletClient = [`--kubelet-client-certificate=${dir}/client/apiserver.crt`, `--kubelet-client-key=${dir}/client/apiserver.key`];
+    const starting = [
+      this.#controlPlane(parts, kubeletClient),
+      startContainerd({ hostPorts: false }).then((runtime) => parts.use(runtime)),
+    ] as const;
     // Wait for both, so that if one fails, the other is still disposed.
     await Promise.allSettled(starting);
-    const [cluster, { socket, cgroupRoot }] = await Promise.all(starting);
+    const [cluster, { socket, cgroupRoot, pid: containerd }] = await Promise.all(starting);
     parts.defer(() => removePods(socket));
     createCgroup(cgroupRoot);
     const config = {
@@ -98,6 +105,7 @@ export class Upstream implements Side {
       volumePluginDir: join(dir, "plugins"),
       address: "127.0.0.1",
       port: freePorts(1)[0],
+      authentication: { x509: { clientCAFile: join(dir, "client/ca.crt") } },
       healthzPort: 0,
       failCgroupV1: false,
       failSwapOn: false,
@@ -105,16 +113,17 @@ export class Upstream implements Side {
       evictionHard: { "memory.available": "1Mi" },
     };
     writeFileSync(join(dir, "kubelet.json"), JSON.stringify(config));
-    const flags = [`--config=${dir}/kubelet.json`, `--root-dir=${dir}/root`, `--cert-dir=${dir}/pki`, "--hostname-override=n1"];
-    spawn(parts, [...withOwnPaths, this.#peers.kubelet.path, `--kubeconfig=${cluster.kubeconfig}`, ...flags]);
-    return cluster;
+    // The API server reaches the kubelet by the node's name.
+    const flags = [`--config=${dir}/kubelet.json`, `--root-dir=${dir}/root`, `--cert-dir=${dir}/pki`, "--hostname-override=localhost"];
+    const kubelet = spawn(parts, [...withOwnPaths, this.#peers.kubelet.path, `--kubeconfig=${cluster.kubeconfig}`, ...flags]);
+    return { ...cluster, pids: [...cluster.pids, kubelet, containerd] };
   }
 
-  async #controlPlane(parts: AsyncDisposableStack): Promise<Cluster> {
+  async #controlPlane(parts: AsyncDisposableStack, apiServerFlags: readonly string[] = []): Promise<Cluster> {
     const peers = this.#peers;
     const commands = { name: this.title, store: [peers.etcd.path], apiserver: [peers["kube-apiserver"].path] };
     const server = parts.use(await Server.make(commands, `0-${availableParallelism() - 1}`));
-    await server.up();
+    await server.up(apiServerFlags);
     const dir = scratchDirectory(parts);
     const kubeconfig = join(dir, "kubeconfig");
     const config = {
