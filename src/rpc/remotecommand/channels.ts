@@ -85,7 +85,7 @@ export class WebSocketChannels {
       const part = data.subarray(at, at + MAX_PAYLOAD);
       writable = this.#base64
         ? this.#socket.send(new TextEncoder().encode(number + Buffer.from(part).toString("base64")), true)
-        : this.#socket.send(Buffer.concat([Uint8Array.of(number), part]));
+        : this.#socket.send(part, false, Uint8Array.of(number));
     }
     if (writable) return undefined;
     this.#drain ??= Promise.withResolvers<void>();

@@ -39,8 +39,15 @@ export class NodeChannel implements ByteChannel {
     if (socket.destroyed) close();
   }
 
+  /** Consecutive writes, such as a frame's header and its payload, reach the socket together. */
   write(data: Uint8Array): boolean {
-    return this.#socket.writable ? this.#socket.write(data) : true;
+    const socket = this.#socket;
+    if (!socket.writable) return true;
+    if (socket.writableCorked === 0) {
+      socket.cork();
+      queueMicrotask(() => socket.uncork());
+    }
+    return socket.write(data);
   }
 
   end(): void {
@@ -55,6 +62,7 @@ export class NodeChannel implements ByteChannel {
   }
 
   destroy(): void {
+    this.#socket.uncork();
     this.#socket.destroy();
   }
 

@@ -155,12 +155,12 @@ export class SpdyConnection {
     do {
       const part = data.subarray(at, at + MAX_DATA_FRAME);
       at += part.length;
-      const frame = new Uint8Array(8 + part.length);
-      put32(frame, 0, stream.id);
-      put32(frame, 4, part.length);
-      if (fin) frame[4] = FIN;
-      frame.set(part, 8);
-      writable = this.#channel.write(frame);
+      const header = new Uint8Array(8);
+      put32(header, 0, stream.id);
+      put32(header, 4, part.length);
+      if (fin) header[4] = FIN;
+      writable = this.#channel.write(header);
+      if (part.length > 0) writable = this.#channel.write(part);
     } while (at < data.length);
     if (fin) {
       stream.localEnded = true;

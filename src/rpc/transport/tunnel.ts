@@ -3,11 +3,39 @@ import { Duplex } from "node:stream";
 import type { Socket } from "bun";
 import type { TimedConnection } from "./connection-timeouts.ts";
 
+const GATHER_SIZE = 256 * 1024;
+/** Shared by all tunnels, because a socket copies what it accepts. New memory for each write would cost page faults. */
+let gatherBuffer: Uint8Array | undefined;
+
+/** Returns the first bytes of `chunks` in one piece, which is valid until the next call. */
+function gather(chunks: readonly Uint8Array[]): Uint8Array {
+  if (chunks.length === 1 || chunks[0]!.length >= GATHER_SIZE) return chunks[0]!;
+  gatherBuffer ??= new Uint8Array(GATHER_SIZE);
+  let length = 0;
+  for (const chunk of chunks) {
+    const part = chunk.subarray(0, GATHER_SIZE - length);
+    gatherBuffer.set(part, length);
+    length += part.length;
+    if (length === GATHER_SIZE) break;
+  }
+  return gatherBuffer.subarray(0, length);
+}
+
+/** Returns `chunks` without their first `count` bytes. */
+function skip(chunks: readonly Uint8Array[], count: number): Uint8Array[] {
+  let left = count;
+  for (const [i, chunk] of chunks.entries()) {
+    if (left < chunk.length) return [chunk.subarray(left), ...chunks.slice(i + 1)];
+    left -= chunk.length;
+  }
+  return [];
+}
+
 /** A Duplex that supports half-close. */
 export class Tunnel extends Duplex implements TimedConnection {
   readonly #socket: Socket<unknown>;
   /** The unsent part of the current write, and its callback. */
-  #unsent: Uint8Array | undefined;
+  #unsent: readonly Uint8Array[] = [];
   #writeCallback: (() => void) | undefined;
   #closed = false;
   #progress = 0;
@@ -20,7 +48,7 @@ export class Tunnel extends Duplex implements TimedConnection {
 
   /** The view that ConnectionTimeouts needs. */
   get connection(): TimedConnection["connection"] {
-    const backlog = this.#unsent?.length ?? 0;
+    const backlog = this.#unsent.reduce((sum, chunk) => sum + chunk.length, 0);
     return {
       ended: this.#closed,
       established: true,
@@ -43,10 +71,7 @@ export class Tunnel extends Duplex implements TimedConnection {
   }
 
   onSocketDrain(): void {
-    const rest = this.#unsent;
-    if (!rest) return;
-    this.#unsent = undefined;
-    this.#send(rest);
+    if (this.#unsent.length > 0) this.#send();
   }
 
   onSocketClosed(error?: Error): void {
@@ -63,9 +88,11 @@ export class Tunnel extends Duplex implements TimedConnection {
     if (!this.#closed) this.#socket.resume();
   }
 
-  override _write(chunk: Uint8Array, _encoding: string, done: (error?: Error) => void): void {
+  /** Writable calls this for single chunks too. */
+  override _writev(writes: readonly { chunk: Uint8Array }[], done: (error?: Error) => void): void {
     this.#writeCallback = done;
-    this.#send(chunk);
+    this.#unsent = writes.map(({ chunk }) => chunk);
+    this.#send();
   }
 
   override _final(done: () => void): void {
@@ -84,17 +111,15 @@ export class Tunnel extends Duplex implements TimedConnection {
     done(error);
   }
 
-  #send(chunk: Uint8Array): void {
-    if (this.#closed) return;
-    const count = this.#socket.write(chunk);
-    if (count < 0) {
-      this.destroy();
-      return;
-    }
-    this.#progress += count;
-    if (count < chunk.length) {
-      this.#unsent = chunk.subarray(count);
-      return;
+  #send(): void {
+    while (this.#unsent.length > 0) {
+      if (this.#closed) return;
+      const bytes = gather(this.#unsent);
+      const count = this.#socket.write(bytes);
+      if (count < 0) return void this.destroy();
+      this.#progress += count;
+      this.#unsent = skip(this.#unsent, count);
+      if (count < bytes.length) return;
     }
     const written = this.#writeCallback;
     this.#writeCallback = undefined;

@@ -1,7 +1,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import type { ByteChannel } from "../model/bytes.ts";
-import { CloseCode, encodeFrame, FrameParser, Opcode, WebSocketError } from "./frames.ts";
+import { CloseCode, encodeFrame, FrameParser, frameHeader, Opcode, WebSocketError } from "./frames.ts";
 
 export interface WebSocketEvents {
   message(data: Uint8Array, text: boolean): void;
@@ -52,9 +52,12 @@ export class WebSocketConnection {
     });
   }
 
-  /** Returns false under backpressure: wait for `drain`. */
-  send(data: Uint8Array, text = false): boolean {
-    return this.#send(text ? Opcode.TEXT : Opcode.BINARY, data);
+  /**
+   * Sends `prefix` and `data` as one message. They must not be changed afterwards.
+   * @returns false under backpressure: wait for `drain`
+   */
+  send(data: Uint8Array, text = false, prefix?: Uint8Array): boolean {
+    return this.#send(text ? Opcode.TEXT : Opcode.BINARY, data, prefix);
   }
 
   /** Sends a Close frame, and closes the channel after flushing it. */
@@ -83,9 +86,12 @@ export class WebSocketConnection {
     this.#channel.resume();
   }
 
-  #send(opcode: number, data: Uint8Array): boolean {
+  #send(opcode: number, data: Uint8Array, prefix?: Uint8Array): boolean {
     if (this.#sentClose || this.#closed) return true;
-    return this.#channel.write(encodeFrame(opcode, data, this.#client ? randomBytes(4) : undefined));
+    if (this.#client) return this.#channel.write(encodeFrame(opcode, prefix ? Buffer.concat([prefix, data]) : data, randomBytes(4)));
+    this.#channel.write(frameHeader(opcode, (prefix?.length ?? 0) + data.length));
+    if (prefix) this.#channel.write(prefix);
+    return this.#channel.write(data);
   }
 
   #end(code: number, reason: string): void {

@@ -14,23 +14,33 @@ export class WebSocketError extends Error {
   }
 }
 
+/** Returns the header of a frame whose payload has `length` bytes. */
+export function frameHeader(opcode: number, length: number, mask?: Uint8Array): Uint8Array {
+  const extended = length < 126 ? 0 : length < 65536 ? 2 : 8;
+  const header = new Uint8Array(2 + extended + (mask ? 4 : 0));
+  header[0] = 0x80 | opcode;
+  header[1] = (mask ? 0x80 : 0) | (extended === 0 ? length : extended === 2 ? 126 : 127);
+  for (let at = 1 + extended, left = length; at >= 2; at--, left = Math.floor(left / 256)) header[at] = left;
+  if (mask) header.set(mask, 2 + extended);
+  return header;
+}
+
 /** Encodes a frame. Clients must pass a mask. */
 export function encodeFrame(opcode: number, payload: Uint8Array, mask?: Uint8Array): Uint8Array {
-  const { length } = payload;
-  const extended = length < 126 ? 0 : length < 65536 ? 2 : 8;
-  const start = 2 + extended + (mask ? 4 : 0);
-  const frame = new Uint8Array(start + length);
-  frame[0] = 0x80 | opcode;
-  frame[1] = (mask ? 0x80 : 0) | (extended === 0 ? length : extended === 2 ? 126 : 127);
-  const view = new DataView(frame.buffer);
-  if (extended === 2) view.setUint16(2, length);
-  else if (extended === 8) view.setBigUint64(2, BigInt(length));
-  frame.set(payload, start);
-  if (mask) {
-    frame.set(mask, start - 4);
-    for (let i = 0; i < length; i++) frame[start + i]! ^= mask[i & 3]!;
-  }
+  const header = frameHeader(opcode, payload.length, mask);
+  const frame = new Uint8Array(header.length + payload.length);
+  frame.set(header);
+  frame.set(payload, header.length);
+  if (mask) applyMask(new DataView(frame.buffer), header.length, frame.length);
   return frame;
+}
+
+/** Masks or unmasks a payload in place, with the four bytes before `start` as the key (section 5.3). */
+function applyMask(frame: DataView, start: number, end: number): void {
+  const key = frame.getInt32(start - 4, true);
+  let at = start;
+  for (; at + 4 <= end; at += 4) frame.setInt32(at, frame.getInt32(at, true) ^ key, true);
+  for (let shift = 0; at < end; at++, shift += 8) frame.setUint8(at, frame.getUint8(at) ^ (key >>> shift));
 }
 
 export interface FrameEvents {
@@ -57,9 +67,10 @@ export class FrameParser {
   readonly #events: FrameEvents;
   readonly #masked: boolean;
   readonly #maxSize: number;
-  /** The first #restLength bytes are unparsed input. */
+  /** The first #restLength bytes are the start of an incomplete frame. */
   #rest: Uint8Array = new Uint8Array(0);
   #restLength = 0;
+  /** The length that the incomplete frame must reach before it is parsed again. */
   #need = 2;
   /** A message's fragments, joined in the first #partsSize bytes. An array would let a peer exhaust memory with empty fragments. */
   #parts: Uint8Array = new Uint8Array(0);
@@ -77,38 +88,33 @@ export class FrameParser {
     this.#maxSize = maxSize;
   }
 
-  /** Throws WebSocketError where the peer breaks the protocol. */
+  /**
+   * Takes over the chunk: messages are views of it, and are unmasked in place.
+   * @throws {WebSocketError} where the peer breaks the protocol
+   */
   push(chunk: Uint8Array): void {
-    const bytes = this.#restLength > 0 ? this.#append(chunk) : chunk;
-    if (bytes.length < this.#need) {
-      if (bytes === chunk) this.#saveUnparsed(chunk);
-      return;
+    for (let at = 0; at < chunk.length; ) {
+      const used = this.#restLength === 0 ? this.#frame(chunk, at) : 0;
+      at += used > 0 ? used : this.#continueFrame(chunk, at);
     }
-    let at = 0;
-    for (;;) {
-      const used = this.#frame(bytes, at);
-      if (used === 0) break;
-      at += used;
+  }
+
+  /** Copies only as many bytes as the incomplete frame needs, and returns their number. */
+  #continueFrame(chunk: Uint8Array, at: number): number {
+    const part = chunk.subarray(at, at + this.#need - this.#restLength);
+    this.#rest = appended(this.#rest, this.#restLength, part);
+    this.#restLength += part.length;
+    if (this.#restLength === this.#need && this.#frame(this.#rest.subarray(0, this.#restLength), 0) > 0) {
+      this.#rest = new Uint8Array(0);
+      this.#restLength = 0;
     }
-    this.#need -= at;
-    this.#saveUnparsed(bytes.subarray(at));
+    return part.length;
   }
 
-  #saveUnparsed(bytes: Uint8Array): void {
-    this.#rest = bytes.slice();
-    this.#restLength = bytes.length;
-  }
-
-  #append(chunk: Uint8Array): Uint8Array {
-    this.#rest = appended(this.#rest, this.#restLength, chunk);
-    this.#restLength += chunk.length;
-    return this.#rest.subarray(0, this.#restLength);
-  }
-
-  /** Returns the number of bytes consumed. If that is 0, #need is the length that `b` must reach. */
+  /** Returns the number of bytes consumed. If that is 0, it has set #need. */
   #frame(b: Uint8Array, at: number): number {
-    this.#need = at + 2;
-    if (b.length < this.#need) return 0;
+    this.#need = 2;
+    if (b.length < at + 2) return 0;
     const first = b[at]!;
     const second = b[at + 1]!;
     const opcode = first & 15;
@@ -118,20 +124,21 @@ export class FrameParser {
     let length = second & 0x7f;
     const extended = length === 126 ? 2 : length === 127 ? 8 : 0;
     const start = at + 2 + extended + (this.#masked ? 4 : 0);
-    this.#need = start;
+    this.#need = start - at;
     if (b.length < start) return 0;
     const view = new DataView(b.buffer, b.byteOffset, b.byteLength);
     if (extended === 2) length = view.getUint16(at + 2);
     else if (extended === 8) length = Number(view.getBigUint64(at + 2));
     if (opcode >= 8 && (!fin || length > 125)) throw new WebSocketError(CloseCode.PROTOCOL_ERROR, "a control frame too long or in parts");
     if (length + this.#partsSize > this.#maxSize) throw new WebSocketError(CloseCode.TOO_LARGE, `a message over ${this.#maxSize} bytes`);
-    this.#need = start + length;
-    if (b.length < this.#need) return 0;
-    const payload = b.slice(start, start + length);
-    if (this.#masked) for (let i = 0; i < length; i++) payload[i]! ^= b[start - 4 + (i & 3)]!;
+    const end = start + length;
+    this.#need = end - at;
+    if (b.length < end) return 0;
+    if (this.#masked) applyMask(view, start, end);
+    const payload = b.subarray(start, end);
     if (opcode >= 8) this.#control(opcode, payload);
     else this.#data(opcode, payload, fin);
-    return start + length - at;
+    return end - at;
   }
 
   #control(opcode: number, payload: Uint8Array): void {
@@ -154,7 +161,7 @@ export class FrameParser {
     this.#parts = appended(this.#parts, this.#partsSize, payload);
     this.#partsSize += payload.length;
     if (!fin) return;
-    const whole = this.#parts.slice(0, this.#partsSize);
+    const whole = this.#parts.subarray(0, this.#partsSize);
     this.#parts = new Uint8Array(0);
     this.#partsSize = 0;
     this.#events.message(type, whole);
