@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ok, run } from "../test/e2e/support/cluster.ts";
-import { BACKEND_PORT, type Contender, HOST, IP, kubun, prepareContenders } from "./gateway/proxies.ts";
+import { BACKEND_PORT, type Contender, HOST, IP, kubun, prepareContenders, type StartCluster } from "./gateway/proxies.ts";
 import { type Figure, rowsBesidePeers } from "./lines.ts";
 import { cpuSecondsOf, memoryOf, until } from "./processes.ts";
 import type { BenchOptions, Row } from "./report.ts";
@@ -71,11 +71,16 @@ export default async function gateway({ quick, only, baseline }: BenchOptions): 
     return child.pid;
   };
 
-  const data = `--data-dir=${join(dir, "data")}`;
-  cleanup.defer(async () => void (await run([...inside, ...kubun, "down", "--purge", data])));
-  await ok([...inside, ...kubun, "up", "--detach", "--control-plane-only", data], { timeout: 120_000 });
+  const startCluster: StartCluster = async (name, objects) => {
+    const data = `--data-dir=${join(dir, name)}`;
+    cleanup.defer(async () => void (await run([...inside, ...kubun, "down", "--purge", data])));
+    await ok([...inside, ...kubun, "up", "--detach", "--control-plane-only", "--port=0", data], { timeout: 120_000 });
+    const kubeconfig = join(dir, name, "admin.kubeconfig");
+    await ok([...inside, "kubectl", `--kubeconfig=${kubeconfig}`, "create", "-f", objects]);
+    return kubeconfig;
+  };
   start([process.execPath, join(import.meta.dirname, "gateway/backend.ts"), IP, String(BACKEND_PORT)]);
-  const contenders = await prepareContenders(dir, join(dir, "data/admin.kubeconfig"), inside, baseline);
+  const contenders = await prepareContenders(dir, startCluster, baseline);
   const running = contenders.map((contender) => ({
     contender,
     title: contender.name,

@@ -5,7 +5,6 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { issueCertificate } from "../../src/platform/crypto/certificate.ts";
 import { executable } from "../../src/testing/executable.ts";
-import { ok } from "../../test/e2e/support/cluster.ts";
 import { baselineExecutable } from "../baseline.ts";
 import { findPeer, type Peer } from "../peers.ts";
 
@@ -59,6 +58,7 @@ function gateway(name: string, program: string, kubeconfig: string, port: number
     `--advertise-address=${IP}`,
     `--ingress-http-port=${port}`,
     `--ingress-https-port=${port + 1}`,
+    `--metrics-port=${port + 2}`,
   ];
   return { name, port, command: [program, "gateway", ...flags] };
 }
@@ -105,17 +105,14 @@ http {
   return { name: title, port: 9020, command: [path, "-e", "stderr", "-c", file(dir, "nginx.conf", config)] };
 }
 
+/** Starts a control plane, creates the objects of a file in it, and returns its kubeconfig. */
+export type StartCluster = (name: string, objects: string) => Promise<string>;
+
 /**
  * Ours first, then the peers that are installed.
- * @param inside runs a command in the namespace of the cluster
  * @param baseline an earlier commit to add as a peer, or ""
  */
-export async function prepareContenders(
-  dir: string,
-  kubeconfig: string,
-  inside: readonly string[],
-  baseline: string,
-): Promise<Contender[]> {
+export async function prepareContenders(dir: string, startCluster: StartCluster, baseline: string): Promise<Contender[]> {
   const pair = issueCertificate({
     commonName: HOST,
     hosts: [HOST],
@@ -124,9 +121,11 @@ export async function prepareContenders(
   });
   file(dir, "tls.crt", pair.cert);
   file(dir, "tls.key", pair.key);
-  await ok([...inside, "kubectl", `--kubeconfig=${kubeconfig}`, "create", "-f", writeObjects(dir, pair)]);
-  const gateways = [gateway("kubun", executable, kubeconfig, 9000)];
-  if (baseline) gateways.push(gateway(`kubun at ${baseline}`, await baselineExecutable(baseline), kubeconfig, 9030));
+  const objects = writeObjects(dir, pair);
+  const gateways = [gateway("kubun", executable, await startCluster("own", objects), 9000)];
+  // Two gateways in one cluster would overwrite each other's EndpointSlices.
+  if (baseline)
+    gateways.push(gateway(`kubun at ${baseline}`, await baselineExecutable(baseline), await startCluster("baseline", objects), 9030));
   const peers = [
     [traefik, findPeer("traefik", "version")],
     [nginx, findPeer("nginx", "-v")],
