@@ -104,9 +104,13 @@ export function withForwarded({ headers, authority }: ProxyRequest, { ip, truste
     if (trusted && name === "x-forwarded-for") chain += `${headers[i + 1]}, `;
     else if (trusted || !isSpoofable(name)) kept.push(name, headers[i + 1]!);
   }
+  const addUnlessKept = (name: string, value: string): void => {
+    if (!trusted || fieldValue(kept, name) === undefined) kept.push(name, value);
+  };
   kept.push("x-forwarded-for", chain + ip);
-  const forwardedHeaders = ["x-forwarded-proto", scheme, "x-forwarded-host", authority, "x-forwarded-port", String(port), "x-real-ip", ip];
-  for (let i = 0; i < forwardedHeaders.length; i += 2)
-    if (!trusted || fieldValue(kept, forwardedHeaders[i]!) === undefined) kept.push(forwardedHeaders[i]!, forwardedHeaders[i + 1]!);
+  addUnlessKept("x-forwarded-proto", scheme);
+  addUnlessKept("x-forwarded-host", authority);
+  addUnlessKept("x-forwarded-port", String(port));
+  addUnlessKept("x-real-ip", ip);
   return kept;
 }

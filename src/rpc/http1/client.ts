@@ -125,14 +125,9 @@ export class Http1Client {
     call.isHead = method === "HEAD";
     this.#call = call;
     this.lastStreamId++;
-    this.#write(`${text}\r\n`);
+    this.output.appendLatin1(`${text}\r\n`);
     this.#events.wake();
     return call;
-  }
-
-  #write(text: string): void {
-    const at = this.output.reserve(text.length);
-    latin1Write.call(this.output.bytes, text, at, text.length);
   }
 
   send(call: Call, data: Uint8Array, end: boolean): boolean {
@@ -146,12 +141,12 @@ export class Http1Client {
       }
     }
     if (data.length > 0) {
-      if (framing === "chunked") this.#write(`${data.length.toString(16)}\r\n`);
+      if (framing === "chunked") this.output.appendLatin1(`${data.length.toString(16)}\r\n`);
       this.output.append(data);
-      if (framing === "chunked") this.#write("\r\n");
+      if (framing === "chunked") this.output.appendLatin1("\r\n");
     }
     if (end) {
-      if (framing === "chunked") this.#write("0\r\n\r\n");
+      if (framing === "chunked") this.output.appendLatin1("0\r\n\r\n");
       if (framing === "tunnel") this.ended = true;
       call.framing = "none";
     }
@@ -269,5 +264,3 @@ export class Http1Client {
     this.#events.pause(paused);
   }
 }
-
-const latin1Write = Buffer.prototype.latin1Write as (this: Uint8Array, text: string, at: number, length: number) => number;

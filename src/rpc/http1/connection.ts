@@ -158,7 +158,7 @@ export class Http1Connection implements ExchangeOwner {
   }
 
   write(data: Uint8Array): boolean {
-    if (this.#queued === 0 && this.output.length + data.length <= HIGH_WATER) this.output.append(data);
+    if (this.#fits(data.length)) this.output.append(data);
     else {
       this.#queue.push(data);
       this.#queued += data.length;
@@ -166,6 +166,16 @@ export class Http1Connection implements ExchangeOwner {
     }
     this.#events.wake();
     return this.#queued === 0;
+  }
+
+  writeLatin1(text: string): void {
+    if (!this.#fits(text.length)) return void this.write(Buffer.from(text, "latin1"));
+    this.output.appendLatin1(text);
+    this.#events.wake();
+  }
+
+  #fits(bytes: number): boolean {
+    return this.#queued === 0 && this.output.length + bytes <= HIGH_WATER;
   }
 
   get reusable(): boolean {
@@ -215,7 +225,7 @@ export class Http1Connection implements ExchangeOwner {
     if (!exchange?.headersSent) {
       const text = `${status} ${reasonPhrases[status]}: ${message}`;
       const head = `HTTP/1.1 ${status} ${reasonPhrases[status]}\r\ncontent-type: text/plain; charset=utf-8\r\ncontent-length: ${text.length}`;
-      this.write(Buffer.from(`${head}\r\nconnection: close\r\n\r\n${text}`, "latin1"));
+      this.writeLatin1(`${head}\r\nconnection: close\r\n\r\n${text}`);
     }
     this.finish();
   }

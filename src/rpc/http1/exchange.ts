@@ -10,6 +10,8 @@ export interface ExchangeOwner {
   readonly proxy: boolean;
   /** Returns false if data had to be queued. */
   write(data: Uint8Array): boolean;
+  /** Writes a head or the size of a chunk. */
+  writeLatin1(text: string): void;
   /** Whether the connection can be reused after the response that is starting. */
   readonly reusable: boolean;
   /** The response is complete. */
@@ -97,7 +99,7 @@ export class Http1Exchange implements Exchange {
     if (this.#expectsContinue || !this.#owner.reusable) this.#keepAlive = false;
     if (!this.#keepAlive) text += this.#line("connection", "close");
     else if (this.#minor === 0) text += this.#line("connection", "keep-alive");
-    this.#owner.write(Buffer.from(`${text}\r\n`, "latin1"));
+    this.#owner.writeLatin1(`${text}\r\n`);
     if (end) this.#finish();
   }
 
@@ -111,7 +113,7 @@ export class Http1Exchange implements Exchange {
     let writable = true;
     if (length > 0 && this.#framing) {
       const chunked = this.#framing === "chunks";
-      if (chunked) this.#owner.write(Buffer.from(`${length.toString(16)}\r\n`, "latin1"));
+      if (chunked) this.#owner.writeLatin1(`${length.toString(16)}\r\n`);
       if (prefix) this.#owner.write(prefix);
       writable = this.#owner.write(data);
       if (chunked) writable = this.#owner.write(crlf) && writable;

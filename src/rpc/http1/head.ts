@@ -1,7 +1,8 @@
 // Parses the head of a request (RFC 9112, sections 2 to 6). Ambiguous requests are rejected, to prevent request smuggling.
 import { Http1Error } from "./error.ts";
-import { type HeaderCasing, lowerCaseName } from "./names.ts";
-import { HOST, INVALID_VALUE, lineEnd, tokens, trimmed } from "./syntax.ts";
+import { FieldLineReader } from "./field-lines.ts";
+import type { HeaderCasing } from "./names.ts";
+import { HOST, lineEnd, tokens } from "./syntax.ts";
 
 export interface Head {
   /** In HTTP/2 form: :method, :scheme, :path, :authority, then alternating lower-case names and values. */
@@ -23,7 +24,7 @@ export interface Head {
 }
 
 const MAX_FIELDS = 1000;
-const REQUEST_LINE = /^([!#$%&'*+.^_`|~0-9A-Za-z-]+) ([\x21-\x7e\x80-\xff]+) HTTP\/(\d)\.(\d)$/;
+const REQUEST_LINE = /^[!#$%&'*+.^_`|~0-9A-Za-z-]+ [\x21-\x7e\x80-\xff]+ HTTP\/\d\.\d(?:\r\n|$)/;
 const ABSOLUTE = /^https?:\/\/([^/?#]+)(.*)$/i;
 
 /**
@@ -31,29 +32,30 @@ const ABSOLUTE = /^https?:\/\/([^/?#]+)(.*)$/i;
  * @throws {Http1Error} for a head that is malformed, or can't be served
  */
 export function readHead(text: string, scheme: string): Head {
-  let end = lineEnd(text, 0);
-  const [, method, target, major, minorDigit] = REQUEST_LINE.exec(text.slice(0, end)) ?? [];
-  if (!method || !target) throw new Http1Error(400, "malformed request line");
-  if (major !== "1") throw new Http1Error(505, "unsupported protocol version");
+  if (!REQUEST_LINE.test(text)) throw new Http1Error(400, "malformed request line");
+  const end = lineEnd(text, 0);
+  const method = text.slice(0, text.indexOf(" "));
+  const target = text.slice(method.length + 1, end - " HTTP/1.1".length);
+  if (text[end - 3] !== "1") throw new Http1Error(505, "unsupported protocol version");
   // A higher minor version is compatible (RFC 9110, section 2.5).
-  const minor = minorDigit === "0" ? 0 : 1;
+  const minor = text[end - 1] === "0" ? 0 : 1;
   const fields = [":method", method, ":scheme", scheme, ":path", "", ":authority", ""];
   const headerCasing: string[] = [];
   let close = minor === 0;
   let wantsUpgrade = false;
-  let [chunked, expects] = [false, false];
+  let chunked = false;
+  let expects = false;
   let upgrade: string | undefined;
   let length: number | undefined;
   let host: string | undefined;
   let hopByHop: Set<string> | undefined;
-  for (let at = end + 2, count = 0; at < text.length; at = end + 2) {
-    if (++count > MAX_FIELDS) throw new Http1Error(431, "too many fields");
-    end = lineEnd(text, at);
-    const colon = text.indexOf(":", at);
-    const rawName = colon < 0 || colon > end ? "" : text.slice(at, colon);
-    const value = trimmed(text, colon + 1, end);
-    const name = lowerCaseName(rawName);
-    if (name === "" || INVALID_VALUE.test(value)) throw new Http1Error(400, "malformed field");
+  const lines = new FieldLineReader(text, end + 2);
+  for (let count = 1; !lines.done; count++) {
+    if (count > MAX_FIELDS) throw new Http1Error(431, "too many fields");
+    const field = lines.read();
+    if (!field) throw new Http1Error(400, "malformed field");
+    const name = field.lowerCase;
+    const { value } = lines;
     switch (name) {
       case "host":
         if (host !== undefined || !HOST.test(value)) throw new Http1Error(400, "malformed Host field");
@@ -93,7 +95,7 @@ export function readHead(text: string, scheme: string): Head {
         break;
       default:
         fields.push(name, value);
-        headerCasing.push(name, rawName);
+        headerCasing.push(name, field.asReceived);
     }
   }
   if (chunked && length !== undefined) throw new Http1Error(400, "content-length and transfer-encoding");

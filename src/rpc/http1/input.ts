@@ -1,12 +1,16 @@
 import { Http1Error } from "./error.ts";
 
-const headEnd = Buffer.from("\r\n\r\n");
-const crlf = Buffer.from("\r\n");
-const empty = Buffer.alloc(0);
+const CR = 13;
+const LF = 10;
+const empty = new Uint8Array(0);
+/** Parts of a chunk up to this size are copies. A view would cost more, because the engine first moves such an array to an ArrayBuffer. */
+const MAX_COPIED = 1000;
+
+const latin1Slice = Buffer.prototype.latin1Slice as (this: Uint8Array, from: number, to: number) => string;
 
 /** A buffer of received, unparsed bytes. Bytes that it has handed out are never overwritten. */
 export class Input {
-  #bytes: Buffer = empty;
+  #bytes: Uint8Array = empty;
   #start = 0;
   #end = 0;
   /** Whether this class allocated #bytes, and may therefore append in place. */
@@ -21,14 +25,14 @@ export class Input {
   push(chunk: Uint8Array): void {
     const { length } = this;
     if (length === 0) {
-      this.#bytes = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength);
+      this.#bytes = chunk;
       this.#start = this.#searched = 0;
       this.#end = chunk.length;
       this.#ownsBuffer = false;
       return;
     }
     if (!this.#ownsBuffer || this.#end + chunk.length > this.#bytes.length) {
-      const larger = Buffer.allocUnsafeSlow(Math.max(1024, 2 * (length + chunk.length)));
+      const larger = new Uint8Array(Math.max(1024, 2 * (length + chunk.length)));
       larger.set(this.#bytes.subarray(this.#start, this.#end));
       this.#bytes = larger;
       this.#searched = Math.max(0, this.#searched - this.#start);
@@ -43,7 +47,7 @@ export class Input {
   /** Skips the empty lines that may precede a request (RFC 9112, section 2.2), and returns their number. */
   skipEmptyLines(): number {
     const from = this.#start;
-    while (this.length >= 2 && this.#bytes[this.#start] === 13 && this.#bytes[this.#start + 1] === 10) this.#start += 2;
+    while (this.length >= 2 && this.#bytes[this.#start] === CR && this.#bytes[this.#start + 1] === LF) this.#start += 2;
     return (this.#start - from) / 2;
   }
 
@@ -52,16 +56,16 @@ export class Input {
    * @throws {Http1Error} if a line ends in a bare LF
    */
   takeRequestHead(): string | undefined {
-    const from = Math.max(this.#start, this.#searched);
-    const at = this.#find(headEnd, from);
-    if (at < 0) {
-      this.#checkLineEnds(from);
-      this.#searched = Math.max(this.#start, this.#end - 3);
-      return undefined;
+    const bytes = this.#bytes;
+    const start = this.#start;
+    for (let at = this.#findLf(Math.max(start, this.#searched)); at >= 0; at = this.#findLf(at + 1)) {
+      if (at === start || bytes[at - 1] !== CR) throw new Http1Error(400, "a line ends in a bare LF");
+      if (at < start + 3 || bytes[at - 2] !== LF) continue;
+      this.#start = this.#searched = at + 1;
+      return latin1Slice.call(bytes, start, at - 3);
     }
-    const text = this.#bytes.toString("latin1", this.#start, at);
-    this.#start = this.#searched = at + 4;
-    return text;
+    this.#searched = this.#end;
+    return undefined;
   }
 
   /** Like `takeRequestHead`, for a response. Bare LFs, which servers written in shell often send, are converted to CRLF (RFC 9112, section 2.2). */
@@ -69,12 +73,11 @@ export class Input {
     const bytes = this.#bytes;
     // Bytes that an earlier call scanned are not scanned again, so assume that they contain a bare LF.
     let mayHaveBareLf = this.#searched > this.#start;
-    for (let at = Math.max(this.#start, this.#searched); at < this.#end; at++) {
-      if (bytes[at] !== 10) continue;
-      mayHaveBareLf ||= bytes[at - 1] !== 13;
-      const last = bytes[at + 1] === 13 ? at + 2 : at + 1;
-      if (last >= this.#end || bytes[last] !== 10) continue;
-      const text = bytes.toString("latin1", this.#start, bytes[at - 1] === 13 ? at - 1 : at);
+    for (let at = this.#findLf(Math.max(this.#start, this.#searched)); at >= 0; at = this.#findLf(at + 1)) {
+      mayHaveBareLf ||= bytes[at - 1] !== CR;
+      const last = bytes[at + 1] === CR ? at + 2 : at + 1;
+      if (last >= this.#end || bytes[last] !== LF) continue;
+      const text = latin1Slice.call(bytes, this.#start, Math.max(this.#start, bytes[at - 1] === CR ? at - 1 : at));
       this.#start = this.#searched = last + 1;
       return mayHaveBareLf ? text.replace(/\r?\n/g, "\r\n") : text;
     }
@@ -82,25 +85,21 @@ export class Input {
     return undefined;
   }
 
-  #checkLineEnds(from: number): void {
-    const bytes = this.#bytes;
-    for (let at = from; at < this.#end; at++)
-      if (bytes[at] === 10 && (at === this.#start || bytes[at - 1] !== 13)) throw new Http1Error(400, "a line ends in a bare LF");
-  }
-
   /** Takes a line and returns it without its CRLF, or undefined if it is incomplete. */
   takeLine(): string | undefined {
-    const at = this.#find(crlf, this.#start);
-    if (at < 0) return undefined;
-    const text = this.#bytes.toString("latin1", this.#start, at);
-    this.#start = at + 2;
-    return text;
+    const start = this.#start;
+    for (let at = this.#findLf(start + 1); at >= 0; at = this.#findLf(at + 1)) {
+      if (this.#bytes[at - 1] !== CR) continue;
+      this.#start = at + 1;
+      return latin1Slice.call(this.#bytes, start, at - 1);
+    }
+    return undefined;
   }
 
   take(count: number): Uint8Array {
-    const part = new Uint8Array(this.#bytes.buffer, this.#bytes.byteOffset + this.#start, count);
+    const start = this.#start;
     this.#start += count;
-    return part;
+    return this.#bytes.length <= MAX_COPIED ? this.#bytes.slice(start, this.#start) : this.#bytes.subarray(start, this.#start);
   }
 
   /** Returns the buffered bytes without consuming them. */
@@ -108,8 +107,11 @@ export class Input {
     return this.#bytes.subarray(this.#start, this.#end);
   }
 
-  #find(needle: Buffer, from: number): number {
+  /** Returns the offset of the next LF, or -1. */
+  #findLf(from: number): number {
     const bytes = this.#bytes;
-    return (this.#end === bytes.length ? bytes : bytes.subarray(0, this.#end)).indexOf(needle, from);
+    const end = this.#end;
+    for (let at = from; at < end; at++) if (bytes[at] === LF) return at;
+    return -1;
   }
 }

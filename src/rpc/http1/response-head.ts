@@ -1,8 +1,9 @@
 // The head of a response (RFC 9112, sections 4 to 6). Ambiguous framing is an error:
 // on a pooled connection, it could hand one client the response of another.
 import { withoutFields } from "../model/fields.ts";
-import { type HeaderCasing, lowerCaseName } from "./names.ts";
-import { INVALID_VALUE, lineEnd, tokens, trimmed } from "./syntax.ts";
+import { FieldLineReader } from "./field-lines.ts";
+import type { HeaderCasing } from "./names.ts";
+import { lineEnd, tokens } from "./syntax.ts";
 
 export interface ResponseHead {
   /** :status, then the end-to-end fields. A 101 also has "upgrade". */
@@ -35,14 +36,13 @@ export function readResponseHead(text: string): ResponseHead {
   let chunked = false;
   let length: number | undefined;
   let options: Set<string> | undefined;
-  for (let end = lineEnd(text, 0), at = end + 2, count = 0; at < text.length; at = end + 2) {
-    if (++count > MAX_FIELDS) throw new Error("the response has too many header fields");
-    end = lineEnd(text, at);
-    const colon = text.indexOf(":", at);
-    const rawName = colon < 0 || colon > end ? "" : text.slice(at, colon);
-    const value = trimmed(text, colon + 1, end);
-    const name = lowerCaseName(rawName);
-    if (name === "" || INVALID_VALUE.test(value)) throw new Error("malformed header field in the response");
+  const lines = new FieldLineReader(text, lineEnd(text, 0) + 2);
+  for (let count = 1; !lines.done; count++) {
+    if (count > MAX_FIELDS) throw new Error("the response has too many header fields");
+    const field = lines.read();
+    if (!field) throw new Error("malformed header field in the response");
+    const name = field.lowerCase;
+    const { value } = lines;
     switch (name) {
       case "content-length":
         if (!LENGTH.test(value) || (length !== undefined && length !== Number(value))) throw new Error("malformed Content-Length");
@@ -68,7 +68,7 @@ export function readResponseHead(text: string): ResponseHead {
         break;
       default:
         fields.push(name, value);
-        headerCasing.push(name, rawName);
+        headerCasing.push(name, field.asReceived);
     }
   }
   if (chunked && length !== undefined) throw new Error("the response has both Content-Length and Transfer-Encoding");

@@ -16,12 +16,3 @@ export function lineEnd(text: string, from: number): number {
   const end = text.indexOf("\r\n", from);
   return end < 0 ? text.length : end;
 }
-
-/** Slices the text and trims spaces and tabs. */
-export function trimmed(text: string, from: number, to: number): string {
-  while (from < to && isSpace(text.charCodeAt(from))) from++;
-  while (to > from && isSpace(text.charCodeAt(to - 1))) to--;
-  return text.slice(from, to);
-}
-
-const isSpace = (code: number) => code === 32 || code === 9;

@@ -6,6 +6,8 @@ const MAX_POOLED = 8;
 /** A pool of buffers of POOLED_SIZE bytes, shared by all connections. */
 const pool: Uint8Array[] = [];
 
+const latin1Write = Buffer.prototype.latin1Write as (this: Uint8Array, text: string, at: number, length: number) => number;
+
 /** A connection's output buffer. */
 export class Output {
   /** The buffer, whose data runs from `start` to `end`. It is replaced when it grows. */
@@ -62,6 +64,11 @@ export class Output {
   append(data: Uint8Array): void {
     const at = this.reserve(data.length);
     this.bytes.set(data, at);
+  }
+
+  appendLatin1(text: string): void {
+    const at = this.reserve(text.length);
+    latin1Write.call(this.bytes, text, at, text.length);
   }
 
   /** Drops the first `count` bytes, after they have been written to the socket. */

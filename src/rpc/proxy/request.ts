@@ -15,7 +15,8 @@ export interface ProxyRequest {
  * @param fields as this package's servers pass them to a handler
  */
 export function readRequest(fields: readonly string[]): ProxyRequest | undefined {
-  let [method, path] = ["", ""];
+  let method = "";
+  let path = "";
   let authority: string | undefined;
   let cookieAt = -1;
   let hasLength = false;
