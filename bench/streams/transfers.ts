@@ -20,8 +20,8 @@ export interface Transfer {
 }
 
 const MEBIBYTE = 2 ** 20;
-const FORWARDED_MIB = 256;
-const COPIED_MIB = 128;
+const FORWARDED_MIB = 128;
+const COPIED_MIB = 64;
 /** The file stays below the size at which a kubelet rotates it. */
 const LOG_LINES = 60_000;
 const LOG_LINE_BYTES = 100;
