@@ -1,6 +1,6 @@
 // Converts the security contexts of pods and containers to the CRI's.
 
-import { globSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -16,6 +16,14 @@ import {
 } from "../../rpc/gen/cri/runtime_pb.ts";
 import type { UserNamespace } from "./user-namespaces.ts";
 
+const CPUS = "/sys/devices/system/cpu";
+
+/** Not with `globSync`, whose code costs the node 1 MiB and 8 ms at its start. */
+function thermalThrottlePaths(): string[] {
+  const cpus = existsSync(CPUS) ? readdirSync(CPUS).filter((name) => /^cpu\d+$/.test(name)) : [];
+  return cpus.map((cpu) => join(CPUS, cpu, "thermal_throttle")).filter((path) => existsSync(path));
+}
+
 const maskedPaths = [
   "/proc/asound",
   "/proc/acpi",
@@ -30,7 +38,7 @@ const maskedPaths = [
   "/sys/firmware",
   "/sys/devices/virtual/powercap",
   // Counters of thermal interrupts are a side channel between containers.
-  ...globSync("/sys/devices/system/cpu/cpu[0-9]*/thermal_throttle"),
+  ...thermalThrottlePaths(),
 ];
 const readonlyPaths = ["/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger"];
 
