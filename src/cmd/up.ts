@@ -2,13 +2,11 @@
 
 import { resolve } from "node:path";
 import { runDetached } from "../cluster/lifecycle/launch.ts";
-import { up } from "../cluster/lifecycle/up.ts";
 import { specSettings } from "../cluster/model/spec.ts";
 import { setVerbosity } from "../platform/log.ts";
 import { clusterToStart } from "./model/find-cluster.ts";
 import { command } from "./model/flags.ts";
 import { flags } from "./up/flags.ts";
-import { reporter } from "./up/report.ts";
 import { withEnvironmentVersion, withName, withSpecValues } from "./up/request.ts";
 
 export default command({
@@ -69,6 +67,8 @@ export default command({
   async run(values, _args, given) {
     setVerbosity(values.v);
     if (values["detached-child"]) return runDetached("up", values["data-dir"], values.v, values.preload);
+    // The detached process would keep the preflight checks and their 40 modules in memory.
+    const [{ up }, { reporter }] = await Promise.all([import("../cluster/lifecycle/up.ts"), import("./up/report.ts")]);
     return withSpecValues({ values, given }, (request) => {
       const { dir, name } = clusterToStart({ name: request.name, "data-dir": given.has("data-dir") ? values["data-dir"] : undefined });
       const kubeconfig = given.has("kubeconfig") ? resolve(values.kubeconfig || dir.file("admin.kubeconfig")) : undefined;
