@@ -9,6 +9,7 @@ import { DetachedProgress } from "../cluster/progress/progress.ts";
 import type { ComponentStatus } from "../platform/component.ts";
 import { logInSystemTimeZone } from "../platform/linux/time-zone.ts";
 import { onWarningOrError, setVerbosity } from "../platform/log.ts";
+import { waitForRelease } from "../platform/preloaded-process.ts";
 import { deferJitUntilReady, markReady } from "../platform/runtime/jit.ts";
 import { startFetchThread } from "../platform/runtime/start-fetch.ts";
 import { command, integer, UsageError, verbosity } from "./model/flags.ts";
@@ -45,10 +46,19 @@ export interface SubprocessOptions {
   index: [defaultValue: number, help: string, range: [number, number]];
   /** The command's positional argument, if it takes one. */
   argument?: { usage: string; example: string };
+  /** Imports code that `start` will need, in a process that was spawned early. */
+  preload?(args: readonly string[]): Promise<unknown>;
   start(context: SubprocessContext): Promise<RunningSubprocess>;
 }
 
-export const subprocessCommand = ({ name, summary, index: [defaultIndex, indexHelp, range], argument, start }: SubprocessOptions) =>
+export const subprocessCommand = ({
+  name,
+  summary,
+  index: [defaultIndex, indexHelp, range],
+  argument,
+  preload,
+  start,
+}: SubprocessOptions) =>
   command({
     name,
     summary,
@@ -69,6 +79,7 @@ export const subprocessCommand = ({ name, summary, index: [defaultIndex, indexHe
       deferJitUntilReady();
       logInSystemTimeZone();
       await startFetchThread();
+      if (!(await waitForRelease(async () => preload?.(args)))) return 0;
       // Both the terminal and `up` may send a signal, and the second must not interrupt the shutdown.
       const shutdownRequested = new Promise<void>((done) => {
         for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => done());
