@@ -113,7 +113,8 @@ export class Upstream implements Side {
       evictionHard: { "memory.available": "1Mi" },
     };
     writeFileSync(join(dir, "kubelet.json"), JSON.stringify(config));
-    // The API server reaches the kubelet by the node's name.
+    // The API server reaches the kubelet by the node's name. The kubelet resolves that name for each status update,
+    // which takes 10 s if the DNS server does not respond.
     const flags = [`--config=${dir}/kubelet.json`, `--root-dir=${dir}/root`, `--cert-dir=${dir}/pki`, "--hostname-override=localhost"];
     const kubelet = spawn(parts, [...withOwnPaths, this.#peers.kubelet.path, `--kubeconfig=${cluster.kubeconfig}`, ...flags]);
     return { ...cluster, pids: [...cluster.pids, kubelet, containerd] };
