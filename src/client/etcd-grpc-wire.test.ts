@@ -1,11 +1,17 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { Event_EventType } from "../rpc/gen/etcd/kv_pb.ts";
-import { TxnRequestSchema, TxnResponseSchema, WatchResponseSchema } from "../rpc/gen/etcd/rpc_pb.ts";
+import {
+  RangeRequestSchema,
+  RangeResponseSchema,
+  TxnRequestSchema,
+  TxnResponseSchema,
+  WatchResponseSchema,
+} from "../rpc/gen/etcd/rpc_pb.ts";
 import { create, fromBinary, toBinary } from "../rpc/model/protobuf.ts";
 import type { Compare, Op } from "./etcd.ts";
-import { compareMessage, opResult, requestOp, watchEvent } from "./etcd-grpc-messages.ts";
-import { decodeEvents, decodeTxn, encodeTxn } from "./etcd-grpc-wire.ts";
+import { compareMessage, opResult, rangeRequest, rangeResult, requestOp, watchEvent } from "./etcd-grpc-messages.ts";
+import { decodeEvents, decodeRange, decodeTxn, encodeRange, encodeTxn } from "./etcd-grpc-wire.ts";
 
 const seed = Number(process.env.KUBUN_SEED ?? 1);
 const check = <T>(values: fc.Arbitrary<T>, holds: (value: T) => void) =>
@@ -58,6 +64,23 @@ const header = fc.record({
   clusterId: fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }),
   revision: revision.map(BigInt),
   raftTerm: fc.constant(7n),
+});
+
+test("a range encodes to the same message as with protobuf-es, and negative numbers fall back to it", () => {
+  const flags = { keysOnly: fc.boolean(), countOnly: fc.boolean(), serializable: fc.boolean() };
+  const options = fc.record({ end: bytes, limit: revision, revision, minModRevision: revision, ...flags }, { requiredKeys: [] });
+  check(fc.tuple(bytes, options), ([key, given]) => {
+    const reencoded = toBinary(RangeRequestSchema, fromBinary(RangeRequestSchema, encodeRange(key, given)!));
+    expect(reencoded).toEqual(toBinary(RangeRequestSchema, create(RangeRequestSchema, rangeRequest(key, given))));
+  });
+  expect(encodeRange(Buffer.from("a"), { revision: -1 })).toBeUndefined();
+});
+
+test("a response to a range decodes as with protobuf-es", () => {
+  check(fc.record({ header, kvs: fc.array(kv), more: fc.boolean(), count: revision.map(BigInt) }), (given) => {
+    const message = create(RangeResponseSchema, given);
+    expect(decodeRange(toBinary(RangeResponseSchema, message))).toEqual(rangeResult(message, Number(given.header.revision)));
+  });
 });
 
 test("a response to puts decodes as with protobuf-es, and other responses fall back to it", () => {

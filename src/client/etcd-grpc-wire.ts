@@ -1,7 +1,7 @@
-// A hand-written protobuf codec for the API server's transactions, their responses, and watch events. All other
+// A hand-written protobuf codec for the API server's ranges and transactions, their responses, and watch events. All other
 // messages fall back to protobuf-es.
 import { leaveFastPath, type Reader, tryFastDecode } from "../api/codec/wire.ts";
-import type { Compare, KeyValue, Op, OpResult, TxnResult, WatchEvent } from "./etcd.ts";
+import type { Compare, KeyValue, Op, OpResult, RangeOptions, RangeResult, TxnResult, WatchEvent } from "./etcd.ts";
 
 /** Protobuf wire types, which form the low three bits of a tag. The field numbers in this file come from rpc.proto and kv.proto. */
 const VARINT = 0;
@@ -53,6 +53,21 @@ class ReverseWriter {
 const OVERHEAD = 64;
 const targets = { version: 0, createRevision: 1, modRevision: 2 } as const;
 const compareResults = { "=": 0, ">": 1, "<": 2, "!=": 3 } as const;
+
+/** Returns undefined for a negative revision or limit. */
+export function encodeRange(key: Uint8Array, options: RangeOptions): Uint8Array | undefined {
+  if (Math.min(options.revision ?? 0, options.minModRevision ?? 0, options.limit ?? 0) < 0) return undefined;
+  const out = new ReverseWriter(key.length + (options.end?.length ?? 0) + OVERHEAD);
+  if (options.minModRevision) out.number(10, options.minModRevision);
+  if (options.countOnly) out.number(9, 1);
+  if (options.keysOnly) out.number(8, 1);
+  if (options.serializable) out.number(7, 1);
+  if (options.revision) out.number(4, options.revision);
+  if (options.limit) out.number(3, options.limit);
+  if (options.end) out.data(2, options.end);
+  out.data(1, key);
+  return out.bytes.subarray(out.offset);
+}
 
 /** Returns undefined if the transaction uses an option that this fast path lacks. */
 export function encodeTxn(compare: readonly Compare[], success: readonly Op[], failure: readonly Op[]): Uint8Array | undefined {
@@ -118,6 +133,21 @@ function readKeyValue(r: Reader): KeyValue {
     else leaveFastPath();
   }
   return kv;
+}
+
+/** Returns undefined if the response has an unknown field. */
+export const decodeRange = (bytes: Uint8Array): RangeResult | undefined => tryFastDecode(bytes, 0, readRange);
+
+function readRange(r: Reader): RangeResult {
+  const result: RangeResult = { revision: 0, kvs: [], count: 0, more: false };
+  for (let field = r.nextField(); field !== 0; field = r.nextField()) {
+    if (field === 1) result.revision = readHeader(r.nested());
+    else if (field === 2) result.kvs.push(readKeyValue(r.nested()));
+    else if (field === 3) result.more = r.bool();
+    else if (field === 4) result.count = r.uint();
+    else leaveFastPath();
+  }
+  return result;
 }
 
 /** Decodes the response to a transaction that has only puts. Returns undefined for any other response. */

@@ -7,6 +7,8 @@ import {
   Lease,
   type LeaseKeepAliveRequestSchema,
   Maintenance,
+  RangeRequestSchema,
+  RangeResponseSchema,
   TxnRequestSchema,
   TxnResponseSchema,
 } from "../rpc/gen/etcd/rpc_pb.ts";
@@ -30,7 +32,7 @@ import { Endpoints, RequestQueue, requireLeader } from "./etcd-grpc-endpoints.ts
 import type { StoreUser } from "./etcd-grpc-login.ts";
 import { compareMessage, opResult, rangeRequest, rangeResult, requestOp } from "./etcd-grpc-messages.ts";
 import { WatchMux } from "./etcd-grpc-watch.ts";
-import { decodeTxn, encodeTxn } from "./etcd-grpc-wire.ts";
+import { decodeRange, decodeTxn, encodeRange, encodeTxn } from "./etcd-grpc-wire.ts";
 
 /** The timeout of a Status request to one member, in milliseconds. */
 const STATUS_TIMEOUT = 2000;
@@ -64,8 +66,8 @@ export class EtcdClient implements StoreClient {
   }
 
   async range(key: Uint8Array, options: RangeOptions = {}): Promise<RangeResult> {
-    const r = await this.#kv(true, (kv, o) => kv.range(rangeRequest(key, options), o));
-    return rangeResult(r, revisionOf(r));
+    const request = encodeRange(key, options) ?? toBinary(RangeRequestSchema, create(RangeRequestSchema, rangeRequest(key, options)));
+    return this.#call(true, (channel, timeout) => callWithDecoder(channel, KV.method.range, request, { timeout }, rangeResponse));
   }
 
   async txn(compare: Compare[], success: Op[], failure: Op[] = []): Promise<TxnResult> {
@@ -104,7 +106,8 @@ export class EtcdClient implements StoreClient {
   }
 
   async compact(revision: number, options: { physical?: boolean } = {}): Promise<void> {
-    await this.#kv(false, (kv, o) => kv.compact({ revision: BigInt(revision), physical: options.physical }, o));
+    const request = { revision: BigInt(revision), physical: options.physical };
+    await this.#call(false, (channel, timeout) => createClient(KV, channel).compact(request, { timeout }));
   }
 
   async status(): Promise<{ revision: number; dbSize: number; version: string; errors: string[] }> {
@@ -145,10 +148,6 @@ export class EtcdClient implements StoreClient {
     this.#endpoints.close();
   }
 
-  #kv<T>(idempotent: boolean, call: (kv: Client<typeof KV>, options: { timeout: number }) => Promise<T>): Promise<T> {
-    return this.#call(idempotent, (channel, timeout) => call(createClient(KV, channel), { timeout }));
-  }
-
   #lease<T>(idempotent: boolean, call: (lease: Client<typeof Lease>, options: { timeout: number }) => Promise<T>): Promise<T> {
     return this.#call(idempotent, (channel, timeout) => call(createClient(Lease, channel), { timeout }));
   }
@@ -160,6 +159,13 @@ export class EtcdClient implements StoreClient {
       throw storeError(error);
     }
   }
+}
+
+function rangeResponse(bytes: Uint8Array): RangeResult {
+  const decoded = decodeRange(bytes);
+  if (decoded) return decoded;
+  const r = fromBinary(RangeResponseSchema, bytes);
+  return rangeResult(r, revisionOf(r));
 }
 
 function txnResult(bytes: Uint8Array): TxnResult {
