@@ -10,6 +10,8 @@ export interface Grant {
   namespace: string | undefined;
   roleRef: rbac.RoleRef;
   subject: rbac.Subject;
+  /** Caches the reason of the decisions that it allows. */
+  reason?: string;
 }
 
 interface Binding {
@@ -36,10 +38,10 @@ export class Grants {
       for (const subject of subjects ?? []) this.#add({ binding: metadata.name ?? "", namespace, roleRef, subject });
   }
 
-  /** Yields the grants of a user and of the user's groups. */
-  *forUser(user: UserInfo): Generator<Grant> {
-    yield* this.#users.get(user.name) ?? none;
-    for (const group of user.groups) yield* this.#groups.get(group) ?? none;
+  /** Appends the grants of a user and of the user's groups. */
+  collect(user: UserInfo, into: Grant[]): void {
+    for (const grant of this.#users.get(user.name) ?? none) into.push(grant);
+    for (const group of user.groups) for (const grant of this.#groups.get(group) ?? none) into.push(grant);
   }
 
   #add(grant: Grant): void {

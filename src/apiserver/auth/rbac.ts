@@ -69,20 +69,25 @@ export class RbacAuthorizer {
       const role = this.#roleOf(grant);
       if (!role)
         missingRoles.push(`${grant.roleRef.kind.toLowerCase()}.rbac.authorization.k8s.io ${JSON.stringify(grant.roleRef.name)} not found`);
-      else if (rulesAllow(role.rules ?? [], a)) return { allowed: true, reason: `RBAC: allowed by ${describeGrant(grant)}` };
+      else if (rulesAllow(role.rules ?? [], a)) {
+        grant.reason ??= `RBAC: allowed by ${describeGrant(grant)}`;
+        return { allowed: true, reason: grant.reason };
+      }
     }
     return { allowed: false, reason: missingRoles.length > 0 ? `RBAC: ${aggregateMessages(missingRoles)}` : "" };
   }
 
   /** The rules of all roles bound to a user in a namespace, or in the whole cluster. */
   rulesFor(user: UserInfo, namespace: string | undefined): rbac.PolicyRule[] {
-    return [...this.#grants(user, namespace)].flatMap((grant) => this.#roleOf(grant)?.rules ?? []);
+    return this.#grants(user, namespace).flatMap((grant) => this.#roleOf(grant)?.rules ?? []);
   }
 
-  *#grants(user: UserInfo, namespace: string | undefined): Generator<Grant> {
+  #grants(user: UserInfo, namespace: string | undefined): Grant[] {
     this.#refresh();
-    yield* this.#cluster.forUser(user);
-    if (namespace) yield* this.#inNamespace(namespace).forUser(user);
+    const grants: Grant[] = [];
+    this.#cluster.collect(user, grants);
+    if (namespace) this.#inNamespace(namespace).collect(user, grants);
+    return grants;
   }
 
   #roleOf({ roleRef: { kind, name }, namespace }: Grant): rbac.Role | rbac.ClusterRole | undefined {

@@ -113,7 +113,8 @@ export class ServiceAccountTokens {
     const claims = this.#verifiedClaims.get(token) ?? (await this.#check(token));
     if (claims?.iss === LEGACY_TOKEN_ISSUER) return this.#reviewSecret(token, claims, audiences);
     if (!claims || (claims.exp ?? 0) * 1000 <= Date.now()) return undefined;
-    const matching = [claims.aud ?? []].flat().filter((a) => audiences.includes(a));
+    const { aud = [] } = claims;
+    const matching = (Array.isArray(aud) ? aud : [aud]).filter((a) => audiences.includes(a));
     const user = matching.length ? this.#user(claims) : undefined;
     return user && { user, audiences: matching };
   }
@@ -180,7 +181,8 @@ export class ServiceAccountTokens {
       extra[`${EXTRA}/node-name`] = [k.node.name];
       extra[`${EXTRA}/node-uid`] = [k.node.uid];
     }
-    return { ...accountInfo({ namespace: k.namespace, ...k.serviceaccount }), extra };
+    const { name, uid, groups } = accountInfo({ namespace: k.namespace, name: k.serviceaccount.name, uid: k.serviceaccount.uid });
+    return { name, uid, groups, extra };
   }
 
   /** The API server's own audiences. */

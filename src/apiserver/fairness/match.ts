@@ -10,7 +10,7 @@ const ACCOUNT = "system:serviceaccount:";
 function isSubject({ kind, user, group, serviceAccount: account }: flowcontrol.Subject, { name, groups }: UserInfo): boolean {
   if (kind === "User") return user?.name === "*" || user?.name === name;
   if (kind === "Group") return group !== undefined && (group.name === "*" || groups.includes(group.name));
-  if (kind !== "ServiceAccount" || !account) return false;
+  if (kind !== "ServiceAccount" || !account || !name.startsWith(account.namespace, ACCOUNT.length)) return false;
   const namespacePrefix = `${ACCOUNT}${account.namespace}:`;
   return account.name === "*" ? name.startsWith(namespacePrefix) : name === namespacePrefix + account.name;
 }

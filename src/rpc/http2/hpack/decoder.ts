@@ -23,6 +23,8 @@ const MAX_CACHED_BLOCKS = 64;
 /** Longer strings are decoded in a temporary buffer. */
 const MAX_SCRATCH = 16 * 1024;
 
+const noBytes = new Uint8Array(0);
+
 const nameChars = new Uint8Array(128);
 for (const c of "!#$%&'*+-.^_`|~0123456789abcdefghijklmnopqrstuvwxyz") nameChars[c.charCodeAt(0)] = 1;
 
@@ -55,7 +57,7 @@ export class HpackDecoder {
   #count = 0;
   #size = 0;
   #maxSize: number;
-  #bytes: Uint8Array = new Uint8Array(0);
+  #bytes: Uint8Array = noBytes;
   #at = 0;
   #end = 0;
   #scratch = new Uint8Array(0);
@@ -137,7 +139,7 @@ export class HpackDecoder {
     }
     const tooLarge = size > this.#listLimit;
     if (tooLarge) fields = [];
-    this.#bytes = bytes.subarray(0, 0);
+    this.#bytes = noBytes;
     return { fields, tooLarge, malformed: this.#malformed };
   }
 
