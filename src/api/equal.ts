@@ -53,14 +53,16 @@ export function deepFreeze<T>(value: T): T {
 export function deepFreezeSharing<T>(value: T, previous: unknown, fallback?: unknown): T {
   if (typeof value !== "object" || value === null || value === previous || Object.isFrozen(value)) return value;
   if (typeof previous !== "object" || previous === null || Array.isArray(value) !== Array.isArray(previous)) return deepFreeze(value);
-  const [current, other] = [value as Record<string | number, unknown>, previous as Record<string | number, unknown>];
+  const current = value as Record<string | number, unknown>;
+  const other = previous as Record<string | number, unknown>;
   let isSame: boolean;
   if (Array.isArray(value)) {
     isSame = value.length === other.length;
     for (let i = 0; i < value.length; i++) isSame = shareMember(current, i, other[i], fallback) && isSame;
     if (!isSame && !freezesArrays) return value;
   } else {
-    const [keys, others] = [Object.keys(current), Object.keys(other)];
+    const keys = Object.keys(current);
+    const others = Object.keys(other);
     isSame = keys.length === others.length;
     for (let i = 0; i < keys.length; i++) {
       const key = keys[i]!;
@@ -74,10 +76,14 @@ export function deepFreezeSharing<T>(value: T, previous: unknown, fallback?: unk
 /** Freezes a member, and replaces it with an equal one if there is any. Returns whether it equals `previous`. */
 function shareMember(holder: Record<string | number, unknown>, key: string | number, previous: unknown, fallbackHolder: unknown): boolean {
   const member = holder[key];
-  const fallback = member === previous ? undefined : ownMember(fallbackHolder, key);
+  if (member === previous) {
+    // Equal strings can still be separate copies in memory.
+    if (typeof member === "string") holder[key] = previous;
+    return true;
+  }
+  const fallback = ownMember(fallbackHolder, key);
   const candidate = previous === undefined ? fallback : previous;
   if (deepFreezeSharing(member, candidate, fallback) !== candidate) return false;
-  // Equal strings can still be separate copies in memory.
   holder[key] = candidate;
   return candidate === previous;
 }

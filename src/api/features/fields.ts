@@ -59,7 +59,13 @@ interface Plan {
   /** Custom logic for messages in which a disabled feature spans several fields. */
   readonly customDrop?: (object: Json, old: Json | undefined) => void;
   readonly disabled: readonly { readonly field: FieldSchema; readonly dropParent?: "always" | "empty" }[];
-  readonly nested: readonly { readonly field: FieldSchema; readonly plan: Plan }[];
+  /** By JSON name. Objects are sparse, so a walk looks up their keys here. */
+  readonly nested: ReadonlyMap<string, NestedField>;
+}
+
+interface NestedField {
+  readonly field: FieldSchema;
+  readonly plan: Plan;
 }
 
 const POD_SPEC = "k8s.io.api.core.v1.PodSpec";
@@ -96,22 +102,22 @@ const selectUnimplemented: Select = (message, gates) => ({
 
 function makePlan(schema: MessageSchema, gates: FeatureGates, select: Select): Plan | undefined {
   const all = reachableMessages(schema);
-  const plans = new Map<MessageSchema, Pick<Plan, "disabled" | "customDrop"> & { nested: { field: FieldSchema; plan: Plan }[] }>();
+  const plans = new Map<MessageSchema, Pick<Plan, "disabled" | "customDrop"> & { nested: Map<string, NestedField> }>();
   for (const message of all) {
     const { customDrop, disabled } = select(message, gates, schema);
-    if (customDrop || disabled.length > 0) plans.set(message, { customDrop, disabled, nested: [] });
+    if (customDrop || disabled.length > 0) plans.set(message, { customDrop, disabled, nested: new Map() });
   }
   // Add the enclosing messages until nothing changes.
   for (let previousSize = -1; previousSize !== plans.size; ) {
     previousSize = plans.size;
     for (const message of all)
       if (!plans.has(message) && message.jsonFields.some((f) => f.message && plans.has(f.message)))
-        plans.set(message, { disabled: [], nested: [] });
+        plans.set(message, { disabled: [], nested: new Map() });
   }
   for (const [message, plan] of plans)
     for (const field of message.jsonFields) {
       const inner = field.message && plans.get(field.message);
-      if (inner) plan.nested.push({ field, plan: inner });
+      if (inner) plan.nested.set(field.json, { field, plan: inner });
     }
   return plans.get(schema);
 }
@@ -141,7 +147,10 @@ function messagesIn({ list, map }: FieldSchema, value: unknown): Json[] {
 function collect(object: Json, { customDrop, disabled, nested }: Plan, found: FieldsInUse): void {
   if (customDrop) found.podSpec = object;
   for (const { field } of disabled) if (object[field.json] !== undefined) found.fields.add(field);
-  for (const { field, plan } of nested) for (const inner of messagesIn(field, object[field.json])) collect(inner, plan, found);
+  for (const name in object) {
+    const member = nested.get(name);
+    if (member) for (const inner of messagesIn(member.field, object[name])) collect(inner, member.plan, found);
+  }
 }
 
 /**
@@ -158,11 +167,15 @@ function drop(object: Json, { customDrop, disabled, nested }: Plan, usedByOld: (
     delete object[field.json];
     dropsParent ||= dropParent === "always" || (dropParent === "empty" && Object.keys(object).length === 0);
   }
-  for (const { field, plan } of nested) {
-    const [value, oldValue] = [object[field.json], old?.[field.json]];
+  for (const name in object) {
+    const member = nested.get(name);
+    if (!member) continue;
+    const { field, plan } = member;
+    const value = object[name];
+    const oldValue = old?.[name];
     if (value === undefined || value === null || value === oldValue) continue;
     if (field.list || field.map) for (const inner of messagesIn(field, value)) drop(inner, plan, usedByOld);
-    else if (typeof value === "object" && drop(value as Json, plan, usedByOld, oldValue as Json | undefined)) delete object[field.json];
+    else if (typeof value === "object" && drop(value as Json, plan, usedByOld, oldValue as Json | undefined)) delete object[name];
   }
   return dropsParent;
 }
