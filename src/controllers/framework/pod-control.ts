@@ -1,4 +1,5 @@
 // Shared by the controllers that own pods: watches and claims pods, and creates and deletes them under expectations.
+import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import type { LabelMatcher } from "../../api/rules/label-matcher.ts";
@@ -52,8 +53,8 @@ export class PodControl<T extends KubeObject> {
   readonly #ctx: ControllerContext;
   readonly #options: PodControlOptions<T>;
   readonly #expectations: Expectations;
-  /** For each owner, how many pods the last fully successful `create` call created, and the owner's generation at that time. */
-  readonly #lastSuccessfulCreate = new Map<string, { generation: number | undefined; count: number }>();
+  /** For each owner, the last fully successful `create` call: the owner's generation, the first pod, and the number of pods. */
+  readonly #lastSuccessfulCreate = new Map<string, { generation: number | undefined; pod: coreV1.Pod; count: number }>();
 
   constructor(ctx: ControllerContext, options: PodControlOptions<T>) {
     this.#ctx = ctx;
@@ -154,8 +155,11 @@ export class PodControl<T extends KubeObject> {
       }
     };
     // The API server has just accepted pods from this template, so the slow start need not begin at one.
-    const { error } = await slowStartBatch(toCreate.length, createPod, before?.generation === generation ? before?.count : 1);
-    if (error === undefined && toCreate.length > 0) this.#lastSuccessfulCreate.set(key, { generation, count: toCreate.length });
+    // Scaling changes the generation, but not the pods.
+    const [pod] = toCreate;
+    const isSameTemplate = before && (before.generation === generation || deepEqual(before.pod, pod));
+    const { error } = await slowStartBatch(toCreate.length, createPod, isSameTemplate ? before.count : 1);
+    if (error === undefined && pod) this.#lastSuccessfulCreate.set(key, { generation, pod, count: toCreate.length });
     else if (error !== undefined) this.#lastSuccessfulCreate.delete(key);
     if (error === undefined) return undefined;
     return { reason: "FailedCreate", message: messageOf(error), error };

@@ -8,8 +8,13 @@ import { maxContainerRestarts, readySince } from "./pods.ts";
 const phases: Record<string, number> = { Pending: 0, Unknown: 1, Running: 2 };
 const COST_ANNOTATION = "controller.kubernetes.io/pod-deletion-cost";
 
+/** A pod with its sort keys, which are computed once and not in each comparison. Times are in milliseconds. */
 interface Ranked {
   pod: coreV1.Pod;
+  isReady: boolean;
+  readySince: number | undefined;
+  restarts: number;
+  created: number | undefined;
   /** The number of active related pods on the same node. */
   colocated: number;
   cost: number;
@@ -28,6 +33,10 @@ export function podsToDelete(pods: readonly coreV1.Pod[], related: readonly core
   }
   const ranked: Ranked[] = pods.map((pod) => ({
     pod,
+    isReady: isReady(pod),
+    readySince: readySince(pod),
+    restarts: maxContainerRestarts(pod),
+    created: created(pod),
     colocated: perNode.get(pod.spec.nodeName ?? "") ?? 0,
     cost: deletionCost(pod),
   }));
@@ -46,17 +55,17 @@ function compare(a: Ranked, b: Ranked, now: number): number {
   if (assigned !== 0) return assigned;
   const phase = (phases[a.pod.status?.phase ?? ""] ?? 0) - (phases[b.pod.status?.phase ?? ""] ?? 0);
   if (phase !== 0) return phase;
-  const ready = Number(isReady(a.pod)) - Number(isReady(b.pod));
+  const ready = Number(a.isReady) - Number(b.isReady);
   if (ready !== 0) return ready;
   if (a.cost !== b.cost) return a.cost - b.cost;
   if (a.colocated !== b.colocated) return b.colocated - a.colocated;
-  if (isReady(a.pod)) {
-    const byReady = youngerFirst(readySince(a.pod), readySince(b.pod), now, a.pod, b.pod);
+  if (a.isReady) {
+    const byReady = youngerFirst(a.readySince, b.readySince, now, a.pod, b.pod);
     if (byReady !== 0) return byReady;
   }
-  const byRestarts = maxContainerRestarts(b.pod) - maxContainerRestarts(a.pod);
+  const byRestarts = b.restarts - a.restarts;
   if (byRestarts !== 0) return byRestarts;
-  return youngerFirst(created(a.pod), created(b.pod), now, a.pod, b.pod);
+  return youngerFirst(a.created, b.created, now, a.pod, b.pod);
 }
 
 const created = (pod: coreV1.Pod) => (pod.metadata.creationTimestamp ? Date.parse(pod.metadata.creationTimestamp) : undefined);
