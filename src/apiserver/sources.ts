@@ -104,6 +104,7 @@ export function admissionSource(
       const { watchCache } = resources.mustFind(group, "v1", resource);
       // Fail closed: admission must not skip a webhook configuration or a quota that cannot be decrypted.
       watchCache.checkDecrypted(namespaceKeySpan(namespace));
+      if (watchCache.size === 0) return [];
       return (namespace === undefined ? watchCache.all() : watchCache.inNamespace(namespace)).map((e) => e.object);
     },
     async updateInTxn(primary, group, resource, objects, change) {

@@ -89,10 +89,15 @@ export const quoteJson = memo((text) => JSON.stringify(text));
 /** Path elements are compared as text, so they are spelled as upstream spells them. */
 const keyText = memo((text) => goJson(text));
 
+/** Most lists are keyed by name. A cached string is hashed only once, however many maps it is looked up in. */
+const nameKey = memo((name) => `k:{"name":${goJson(name)}}`);
+
 /** The path element that identifies a list element; undefined if it lacks all keys. */
 export function listElementKey(type: ListType | SetType, element: unknown): string | undefined {
   if (type.kind === "set") return `v:${goJson(element)}`;
   if (typeof element !== "object" || element === null) return undefined;
+  const { name } = element as Json;
+  if (typeof name === "string" && type.keys.length === 1 && type.keys[0] === "name") return nameKey(name);
   let text = "";
   for (const k of type.keys) {
     // An explicit null is a key like any other value, and is not defaulted.

@@ -51,7 +51,8 @@ interface MessagePlan {
   goType: string;
   isKind: boolean;
   fields: FieldPlan[];
-  knownNames: Set<string>;
+  /** The index in `fields`, by name. */
+  indexByName: Map<string, number>;
 }
 
 class Decoder {
@@ -289,11 +290,10 @@ function planOf(schema: MessageSchema): MessagePlan {
     goType: goName(schema),
     isKind: schema.isKind,
     fields: [],
-    knownNames: new Set(schema.byJsonName.keys()),
+    indexByName: new Map(schema.jsonFields.map((field, i) => [field.json, i])),
   };
   plans.set(schema, plan);
   plan.fields = schema.jsonFields.map((field) => planField(schema, field));
-  if (schema.isKind) plan.knownNames.add("kind").add("apiVersion");
   if (schema.isKind && plan.name.endsWith("List")) {
     const items = plan.fields.find((f) => f.name === "items");
     if (items) items.zero = undefined;
@@ -301,15 +301,14 @@ function planOf(schema: MessageSchema): MessagePlan {
   return plan;
 }
 
-function typeMeta(d: Decoder, value: Json, out: Json, key: "kind" | "apiVersion"): number {
+function typeMeta(d: Decoder, value: Json, out: Json, key: "kind" | "apiVersion"): void {
   const v = value[key];
-  if (v === undefined) return 0;
+  if (v === undefined) return;
   if (v !== null && typeof v !== "string") {
     d.stack.push(key);
     throw d.mismatch(kindOfValue(v), "string");
   }
   if (v) out[key] = v;
-  return 1;
 }
 
 function decodeMessage(d: Decoder, value: unknown, plan: MessagePlan, goType: string): Json {
@@ -318,13 +317,22 @@ function decodeMessage(d: Decoder, value: unknown, plan: MessagePlan, goType: st
   const outer = d.structName;
   d.structName = plan.name;
   const out: Json = {};
-  let matched = 0;
-  if (plan.isKind) matched += typeMeta(d, input, out, "kind") + typeMeta(d, input, out, "apiVersion");
-  const { fields } = plan;
+  if (plan.isKind) {
+    typeMeta(d, input, out, "kind");
+    typeMeta(d, input, out, "apiVersion");
+  }
+  const { fields, indexByName } = plan;
+  // Objects are sparse, and looking up a missing property is slow.
+  const values = new Array<unknown>(fields.length);
+  let hasOtherKeys = false;
+  for (const key in input) {
+    const at = indexByName.get(key);
+    if (at === undefined) hasOtherKeys = true;
+    else values[at] = input[key];
+  }
   for (let i = 0; i < fields.length; i++) {
     const f = fields[i]!;
-    const v = input[f.name];
-    if (v !== undefined) matched++;
+    const v = values[i];
     const result = v === undefined || v === null ? undefined : decodeField(d, v, f);
     if (result !== undefined) out[f.name] = result;
     else if (f.absent === Absent.Value) out[f.name] = f.zero === undefined ? [] : f.zero;
@@ -334,9 +342,7 @@ function decodeMessage(d: Decoder, value: unknown, plan: MessagePlan, goType: st
       d.stack.pop();
     }
   }
-  let keyCount = 0;
-  for (const key in input) if (input[key] !== undefined) keyCount++;
-  if (keyCount !== matched) reportUnknown(d, input, plan);
+  if (hasOtherKeys) reportUnknown(d, input, plan);
   d.structName = outer;
   return out;
 }
@@ -387,7 +393,8 @@ function decodeMap(d: Decoder, v: unknown, f: FieldPlan): Json | undefined {
 
 function reportUnknown(d: Decoder, input: Json, plan: MessagePlan): void {
   for (const key in input) {
-    if (input[key] === undefined || plan.knownNames.has(key) || d.unknownFields.length >= MAX_STRICT_ERRORS) continue;
+    const isKnown = plan.indexByName.has(key) || (plan.isKind && (key === "kind" || key === "apiVersion"));
+    if (isKnown || input[key] === undefined || d.unknownFields.length >= MAX_STRICT_ERRORS) continue;
     d.stack.push(key);
     d.unknownFields.push(`unknown field "${d.path()}"`);
     d.stack.pop();
@@ -400,7 +407,8 @@ function reportUnknown(d: Decoder, input: Json, plan: MessagePlan): void {
  */
 export function decodeJson(schema: MessageSchema, value: unknown, options: DecodeOptions = {}): Decoded {
   if (schema.customShape) return schema.customShape.decode(value, options);
-  const [d, plan] = [new Decoder(), planOf(schema)];
+  const d = new Decoder();
+  const plan = planOf(schema);
   const object = decodeMessage(d, value, plan, plan.goType);
   return { object, unknownFields: d.unknownFields, duplicates: (options.duplicates ?? []).map((p) => `duplicate field "${p}"`) };
 }

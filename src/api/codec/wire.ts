@@ -59,14 +59,12 @@ export class ReverseWriter {
 
   /** A non-negative safe integer. */
   varint(value: number): void {
-    if (value < 128) {
-      // Reserve first, because that may replace the buffer.
-      const offset = this.#reserve(1);
-      this.#buffer[offset] = value;
+    if (value < 128 && this.#offset > 0) {
+      this.#buffer[--this.#offset] = value;
       return;
     }
-    let size = 2;
-    for (let rest = Math.floor(value / 128); rest >= 128; rest = Math.floor(rest / 128)) size++;
+    let size = 1;
+    for (let rest = value; rest >= 128; rest = Math.floor(rest / 128)) size++;
     let offset = this.#reserve(size);
     while (value >= 128) {
       this.#buffer[offset++] = (value % 128) | 128;

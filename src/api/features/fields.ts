@@ -198,12 +198,14 @@ export function dropDisabled(schema: MessageSchema, gates: FeatureGates, object:
 export function unimplementedWarnings(schema: MessageSchema, gates: FeatureGates, object: object, old?: object): string[] {
   const plan = warningPlanOf(schema, gates);
   if (!plan) return [];
-  const [usedByNew, usedByOld] = [object, old ?? {}].map((one) => {
+  const usedBy = (one: object): Set<FieldSchema> => {
     const found: FieldsInUse = { fields: new Set() };
     collect(one as Json, plan, found);
     return found.fields;
-  });
-  return [...usedByNew!.difference(usedByOld!)].map(
+  };
+  const used = usedBy(object);
+  if (used.size === 0) return [];
+  return [...used.difference(usedBy(old ?? {}))].map(
     (f) => `the field "${f.json}" has no effect: kubun does not implement ${f.featureGate}`,
   );
 }
