@@ -4,15 +4,13 @@ import type { AdmissionRequest } from "../registry/registry.ts";
 import type { AdmissionPlugin } from "./model/admission.ts";
 
 export class Chain {
-  readonly #phase: Phase;
-  readonly #plugins: readonly { plugin: AdmissionPlugin; observe: Observer }[];
+  readonly #plugins: readonly { call: NonNullable<AdmissionPlugin[Phase]>; observe: Observer }[];
   readonly #observe: Observer;
 
   constructor(phase: Phase, plugins: readonly (readonly [name: string, AdmissionPlugin])[], metrics: AdmissionMetrics) {
-    this.#phase = phase;
     this.#plugins = plugins
       .filter(([, plugin]) => plugin[phase])
-      .map(([name, plugin]) => ({ plugin, observe: metrics.observer(phase, name) }));
+      .map(([name, plugin]) => ({ call: plugin[phase]!.bind(plugin), observe: metrics.observer(phase, name) }));
     this.#observe = metrics.observer(phase);
   }
 
@@ -22,9 +20,9 @@ export class Chain {
     const started = performance.now();
     let last = started;
     for (let round = 0, rounds = 1; round < rounds; round++)
-      for (const { plugin, observe } of this.#plugins) {
+      for (const { call, observe } of this.#plugins) {
         try {
-          const result = plugin[this.#phase]!(request);
+          const result = call(request);
           if (result && (await result) === "again") rounds = 2;
         } catch (error) {
           observe(secondsSince(last), operation, true);

@@ -17,12 +17,12 @@ const EXPIRATION_SECONDS = 3607;
 
 /** The source of the kube-api-access volume. It is frozen because all pods share this object. */
 const projected: core.ProjectedVolumeSource = deepFreeze({
-  defaultMode: 0o644,
   sources: [
     { serviceAccountToken: { expirationSeconds: EXPIRATION_SECONDS, path: "token" } },
     { configMap: { name: "kube-root-ca.crt", items: [{ key: "ca.crt", path: "ca.crt" }] } },
     { downwardAPI: { items: [{ path: "namespace", fieldRef: { apiVersion: "v1", fieldPath: "metadata.namespace" } }] } },
   ],
+  defaultMode: 0o644,
 });
 
 const projectsToken = (volume: core.Volume): boolean => !!volume.projected?.sources?.some((s) => s.serviceAccountToken);

@@ -111,7 +111,9 @@ export class ResourceTable implements Resources {
 
   find(group: string, version: string, plural: string): Resource | undefined {
     this.#byPlural ??= Map.groupBy(this.#byPath.values(), ({ info }) => info.plural);
-    return this.#byPlural.get(plural)?.find(({ info }) => info.group === group && info.version === version);
+    for (const resource of this.#byPlural.get(plural) ?? [])
+      if (resource.info.group === group && resource.info.version === version) return resource;
+    return undefined;
   }
 
   mustFind(group: string, version: string, plural: string): Resource {

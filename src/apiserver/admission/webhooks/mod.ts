@@ -21,21 +21,22 @@ function configurations(request: AdmissionRequest, source: AdmissionSource, kind
   return manifests.order === "ByName" ? all.sort(byName) : all;
 }
 
+/** Counts the time of webhook calls as waiting. */
+const tracked = <T>({ context }: AdmissionRequest, calls: Promise<T>): Promise<T> => context.waitTracker?.track(calls) ?? calls;
+
 export const mutatingAdmissionWebhook: AdmissionPluginFactory = (source, _settings, configured) => ({
-  async admit(request) {
+  admit(request) {
     const found = configurations(request, source, "MutatingWebhookConfiguration", configured.MutatingAdmissionWebhook);
     // Loaded lazily, because most clusters have no webhooks.
     if (found.length === 0) return;
-    const calls = (await import("./mutate.ts")).mutate(request, found, source);
-    return request.context.waitTracker?.track(calls) ?? calls;
+    return import("./mutate.ts").then(({ mutate }) => tracked(request, mutate(request, found, source)));
   },
 });
 
 export const validatingAdmissionWebhook: AdmissionPluginFactory = (source, _settings, configured) => ({
-  async validate(request) {
+  validate(request) {
     const found = configurations(request, source, "ValidatingWebhookConfiguration", configured.ValidatingAdmissionWebhook);
     if (found.length === 0) return;
-    const calls = (await import("./validate.ts")).validate(request, found, source);
-    await (request.context.waitTracker?.track(calls) ?? calls);
+    return import("./validate.ts").then(({ validate }) => tracked(request, validate(request, found, source)));
   },
 });
