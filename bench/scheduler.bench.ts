@@ -13,6 +13,8 @@ const ours = [executable, "scheduler"];
 
 /** The maximum number of measured pods against an API server. */
 const MAX_PODS = 5000;
+/** Rounds of a workload whose latency is measured. In a single run, one slow fdatasync or a cold API server decides the p99. */
+const LATENCY_ROUNDS = 7;
 
 /** Scales a workload down to a tenth. */
 function shrunk(workload: Workload): Workload {
@@ -39,8 +41,11 @@ async function endToEnd(chosen: readonly Workload[], quick: boolean): Promise<Ro
     lines.add(isOurs, memory, `${name}, memory`, "MiB", "< 500", false);
   };
   for (const workload of quick ? chosen.slice(0, 1).map(shrunk) : chosen) {
-    await add(true, ours, workload);
-    if (peer) await add(false, [peer.path, ...withoutRateLimit], workload);
+    const rounds = !quick && Number.isFinite(workload.arrival) ? LATENCY_ROUNDS : 1;
+    for (let round = 0; round < rounds; round++) {
+      await add(true, ours, workload);
+      if (peer) await add(false, [peer.path, ...withoutRateLimit], workload);
+    }
   }
   return lines.rows(peer?.title ?? null);
 }
