@@ -2,6 +2,7 @@
 
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { displayName } from "../src/cluster/model/component-names.ts";
 import { problemKinds } from "../src/cluster/model/problems.ts";
 import { settingRows } from "../src/cluster/model/spec.ts";
 import { formatDefault } from "../src/cmd/model/help.ts";
@@ -80,7 +81,7 @@ function differencesPage(): Page {
 function commandsPage(): Page {
   const sections = commandGroups
     .filter(({ label }) => label)
-    .flatMap(({ title, rows }) => ["", `## ${title}`, "", ...rows.map(({ name, summary }) => `- \`${name}\`: ${summary}`)]);
+    .flatMap(({ title, rows }) => ["", `## ${title}`, "", ...rows.map(({ name, summary }) => `- \`${displayName(name)}\`: ${summary}`)]);
   return page("docs/reference/commands.md", (before) => withPart(before, "commands", [...sections, ""]));
 }
 
