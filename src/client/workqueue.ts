@@ -67,9 +67,9 @@ export class MaxLimiter implements RateLimiter {
   }
 }
 
-/** client-go's default: per-key backoff from 5 ms to 1000 s, and an overall 10 per second with bursts of 100. */
-export function defaultLimiter(clock: Clock = realClock): RateLimiter {
-  return new MaxLimiter(new ExponentialLimiter(), new BucketLimiter(10, 100, clock));
+/** client-go's default: per-key backoff from 5 ms to 1000 s or `maxDelay` ms, and an overall 10 per second with bursts of 100. */
+export function defaultLimiter(clock: Clock = realClock, maxDelay?: number): RateLimiter {
+  return new MaxLimiter(new ExponentialLimiter(5, maxDelay), new BucketLimiter(10, 100, clock));
 }
 
 /** Hooks for the workqueue_* metrics. Durations are in milliseconds. */

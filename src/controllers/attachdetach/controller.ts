@@ -21,6 +21,9 @@ import { type Controller, type ControllerContext, execute, queueOptions } from "
 import { podsByNode } from "../framework/pods-by-node.ts";
 import { attachmentName, reconcileNode, type VolumeToAttach } from "./core.ts";
 
+/** In milliseconds (upstream's maxDurationBeforeRetry). */
+const MAX_RETRY_DELAY = 122_000;
+
 const BY_NODE = "node";
 const BY_VOLUME = "volume";
 const BY_CLAIM = "attached claims";
@@ -48,7 +51,7 @@ class AttachDetachController implements Controller {
     this.#ctx = ctx;
     this.#forceDetachOnTimeout = forceDetachOnTimeout;
     this.#events = ctx.events("attachdetach-controller");
-    this.#queue = new WorkQueue("attach_detach", (name) => this.#reconcile(name), queueOptions(ctx, 8));
+    this.#queue = new WorkQueue("attach_detach", (name) => this.#reconcile(name), queueOptions(ctx, 8, MAX_RETRY_DELAY));
     this.#drivers = ctx.informers.for(csiDrivers);
     this.#claims = ctx.informers.for(persistentVolumeClaims);
     this.#volumes = ctx.informers.for(persistentVolumes);

@@ -11,6 +11,9 @@ import { Expectations, RECHECK_INTERVAL } from "../framework/expectations.ts";
 import { remove } from "../framework/write.ts";
 import { MIRROR_MANAGER, mirrorEndpoints } from "./core.ts";
 
+/** In milliseconds (upstream's maxSyncBackOff). */
+const MAX_RETRY_DELAY = 100_000;
+
 const INDEX = "mirrored";
 /** Marks Endpoints that serve as a leader election lock. */
 const LEADER_ANNOTATION = "control-plane.alpha.kubernetes.io/leader";
@@ -53,7 +56,7 @@ export function endpointSliceMirroringController(ctx: ControllerContext, workers
       }
       return;
     },
-    queueOptions(ctx, workers),
+    queueOptions(ctx, workers, MAX_RETRY_DELAY),
   );
   const enqueue = (o: coreV1.Endpoints | coreV1.Service) => queue.add(keyOf(o));
   allEndpoints.on({ add: enqueue, update: (_, e) => enqueue(e), delete: enqueue });

@@ -6,7 +6,7 @@ import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { InformerFactory } from "../../client/informer.ts";
 import type { Collection } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import type { QueueMetrics, QueueOptions } from "../../client/workqueue.ts";
+import { defaultLimiter, type QueueMetrics, type QueueOptions } from "../../client/workqueue.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { Clock } from "../../platform/time/clock.ts";
 import type { ClaimResult } from "./controller-ref-manager.ts";
@@ -29,8 +29,10 @@ export interface ControllerContext {
   events(component: string): EventSink;
 }
 
-export const queueOptions = ({ clock, log, metrics }: ControllerContext, workers: number): QueueOptions => ({
+/** @param maxRetryDelay the longest wait after a failure, in milliseconds, if upstream retries sooner than every 1000 s */
+export const queueOptions = ({ clock, log, metrics }: ControllerContext, workers: number, maxRetryDelay?: number): QueueOptions => ({
   workers,
+  limiter: defaultLimiter(clock, maxRetryDelay),
   clock,
   log,
   metrics,

@@ -65,16 +65,15 @@ class GarbageCollector implements Controller {
   constructor(ctx: ControllerContext, workers: number) {
     this.#ctx = ctx;
     this.#events = ctx.events("garbage-collector-controller");
-    const options = queueOptions(ctx, workers);
     this.#deletions = new WorkQueue(
       "garbage_collector_attempt_to_delete",
       (uid) => this.#handleLookupErrors(uid, () => this.#attemptToDeleteItem(uid)),
-      { ...options, isPeriodic: true },
+      { ...queueOptions(ctx, workers), isPeriodic: true },
     );
     this.#orphanings = new WorkQueue(
       "garbage_collector_attempt_to_orphan",
       (uid) => this.#handleLookupErrors(uid, () => this.#attemptToOrphan(uid)),
-      options,
+      queueOptions(ctx, workers),
     );
   }
 

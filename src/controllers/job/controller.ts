@@ -29,6 +29,8 @@ const isManagedByController = ({ spec }: batchV1.Job) => !spec.managedBy || spec
  * together are evaluated together, as upstream.
  */
 const BATCH_PERIOD = 1000;
+/** Milliseconds within which a Job gets its pods once a quota or webhook stops refusing them (upstream's MaxJobApiBackOff). */
+const MAX_RETRY_DELAY = 60_000;
 
 class JobController implements Controller {
   readonly #ctx: ControllerContext;
@@ -46,8 +48,8 @@ class JobController implements Controller {
     this.#ctx = ctx;
     this.#expectations = new Expectations(ctx.clock);
     this.#events = ctx.events("job-controller");
-    this.#queue = new WorkQueue("job", (key) => this.#reconcile(key), queueOptions(ctx, workers));
-    this.#orphans = new WorkQueue("job_orphan_pod", (key) => this.#syncOrphanPod(key), queueOptions(ctx, 1));
+    this.#queue = new WorkQueue("job", (key) => this.#reconcile(key), queueOptions(ctx, workers, MAX_RETRY_DELAY));
+    this.#orphans = new WorkQueue("job_orphan_pod", (key) => this.#syncOrphanPod(key), queueOptions(ctx, 1, MAX_RETRY_DELAY));
     this.#control = new PodControl(ctx, {
       ownerCollection: jobs,
       events: this.#events,

@@ -4,7 +4,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { GroupVersionResource, KubeObject } from "../../api/object.ts";
 import { isConflict, isNotFound, isReason } from "../../api/status.ts";
 import { keyOf, namespaces, pods } from "../../client/resources.ts";
-import { BucketLimiter, ExponentialLimiter, MaxLimiter, type Outcome, WorkQueue } from "../../client/workqueue.ts";
+import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import type { Controller, ControllerContext } from "../framework/context.ts";
 import { FIELD_MANAGER, queueOptions } from "../framework/context.ts";
 import { type ApiResource, type Discovery, discover } from "../framework/discovery.ts";
@@ -37,8 +37,7 @@ export function namespaceController(ctx: ControllerContext, settings: ManagerSet
     if (left <= 0 || mayEmptyNamespaceEarly?.(name)) return reconcile(ctx, all.lister.get(name));
     return { requeueAfter: mayEmptyNamespaceEarly ? EARLY_POLL_INTERVAL : left };
   };
-  const limiter = new MaxLimiter(new ExponentialLimiter(5, MAX_RETRY_DELAY), new BucketLimiter(10, 100, ctx.clock));
-  const queue = new WorkQueue("namespace", sync, { ...queueOptions(ctx, concurrentNamespaceSyncs), limiter });
+  const queue = new WorkQueue("namespace", sync, queueOptions(ctx, concurrentNamespaceSyncs, MAX_RETRY_DELAY));
 
   const enqueue = (namespace: coreV1.Namespace): void => {
     const { deletionTimestamp, uid } = namespace.metadata;

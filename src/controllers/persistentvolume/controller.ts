@@ -13,6 +13,9 @@ import { remove, type Write } from "../framework/write.ts";
 import { syncClaim } from "./claim.ts";
 import { failVolume, hostPathToDelete, syncVolume } from "./volume.ts";
 
+/** In milliseconds. Upstream syncs every PVC and PV this often. */
+const MAX_RETRY_DELAY = 15_000;
+
 const CLAIM = "claim ";
 const VOLUME = "volume ";
 
@@ -95,7 +98,7 @@ export function persistentVolumeBinder(ctx: ControllerContext, { deleteHostPath 
   };
 
   // With one worker, two PVCs cannot race for a PV.
-  const queue = new WorkQueue("persistentvolume", reconcile, queueOptions(ctx, 1));
+  const queue = new WorkQueue("persistentvolume", reconcile, queueOptions(ctx, 1, MAX_RETRY_DELAY));
   const enqueueClaim = (c: core.PersistentVolumeClaim) => {
     queue.add(CLAIM + keyOf(c));
     if (c.spec.volumeName) queue.add(VOLUME + c.spec.volumeName);

@@ -82,7 +82,7 @@ class PodAutoscaler implements Controller {
     this.#autoscalers = ctx.informers.for(horizontalPodAutoscalers);
     this.#pods = ctx.informers.for(pods);
     this.#metrics = new RestMetricsClient(ctx.transport, (reference) => this.#collection(reference));
-    const options = queueOptions(ctx, settings.concurrentHorizontalPodAutoscalerSyncs);
+    const options = queueOptions(ctx, settings.concurrentHorizontalPodAutoscalerSyncs, settings.horizontalPodAutoscalerSyncPeriod);
     this.#queue = new WorkQueue("horizontalpodautoscaler", (key) => this.#reconcile(key), { ...options, isPeriodic: true });
     this.#autoscalers.on({
       add: (a) => this.#queue.add(keyOf(a)),
