@@ -1,4 +1,4 @@
-// Fields that earlier Kubernetes versions write as null where later ones omit them. Only responses get the nulls: in a stored pod
+// Fields that earlier Kubernetes versions write as null where later ones omit them. Objects are stored without the nulls: in a pod
 // template, they would be a change after an upgrade, and start a rollout.
 import { type MessageSchema, reachableMessages } from "../schema.ts";
 import { existsIn, type KubernetesVersion } from "../version.ts";

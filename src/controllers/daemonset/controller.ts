@@ -88,6 +88,7 @@ class DaemonSetController implements Controller {
       hashLabel: REVISION_LABEL,
       collisionCount: set.status?.collisionCount,
       revisions: await this.#revisions.claim(set),
+      version: this.#ctx.gates.version,
     });
     if ((await this.#revisions.commit(set, history)) === "collision") {
       const status = { ...set.status!, collisionCount: (set.status?.collisionCount ?? 0) + 1 };

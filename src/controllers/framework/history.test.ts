@@ -1,11 +1,23 @@
 import { expect, test } from "bun:test";
-import { revisionData, truncateHistory } from "./history.ts";
+import { statefulSets } from "../../client/resources.ts";
+import { HASH_LABEL, revisionData, syncHistory, templateOf, truncateHistory } from "./history.ts";
 
 test("a revision has its template in the order that Go writes", () => {
   const template = { spec: { restartPolicy: "Always", containers: [{ name: "c", image: "i" }] }, metadata: { labels: { b: "1", a: "2" } } };
-  expect(JSON.stringify(revisionData(template as never))).toBe(
+  expect(JSON.stringify(revisionData(template as never, "1.35"))).toBe(
     '{"spec":{"template":{"$patch":"replace","metadata":{"labels":{"a":"2","b":"1"}},"spec":{"containers":[{"image":"i","name":"c"}],"restartPolicy":"Always"}}}}',
   );
+});
+
+test("a revision of 1.33 has the null creationTimestamps that its kubectl compares, and is still current after an upgrade", () => {
+  const volumeClaimTemplate = { metadata: {}, spec: {} };
+  const template = { metadata: {}, spec: { containers: [], volumes: [{ name: "v", ephemeral: { volumeClaimTemplate } }] } };
+  const owner = { metadata: { name: "web", uid: "u" }, spec: { selector: {}, template } };
+  const input = { ownerCollection: statefulSets, owner, template, labels: {}, hashLabel: HASH_LABEL, collisionCount: undefined };
+  const { current } = syncHistory({ ...input, revisions: [], version: "1.33" });
+  expect(JSON.stringify(current.data).match(/"metadata":\{"creationTimestamp":null\}/g)).toHaveLength(2);
+  expect(templateOf(current)).toEqual(template);
+  expect(syncHistory({ ...input, revisions: [current], version: "1.34" })).toEqual({ current, old: [], writes: [] });
 });
 
 test.each([

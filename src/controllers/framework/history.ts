@@ -1,10 +1,13 @@
 // Records templates as ControllerRevisions, for the rollback of DaemonSets and StatefulSets
 // (k8s.io/kubernetes/pkg/controller/history).
 
+import { withEarlierNulls } from "../../api/codec/earlier-nulls.ts";
 import { deepEqual } from "../../api/equal.ts";
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
+import { messageSchema } from "../../api/schema.ts";
+import type { KubernetesVersion } from "../../api/version.ts";
 import { type Collection, controllerRevisions } from "../../client/resources.ts";
 import { byCreation } from "./by-creation.ts";
 import { controllerReference } from "./controller-ref-manager.ts";
@@ -25,7 +28,28 @@ function sortKeys(value: unknown): unknown {
 }
 
 /** A strategic merge patch that restores the template. Clients compare its bytes to find the current revision. */
-export const revisionData = (template: coreV1.PodTemplateSpec) => ({ spec: { template: sortKeys({ ...template, $patch: "replace" }) } });
+export function revisionData(template: coreV1.PodTemplateSpec, version: KubernetesVersion): object {
+  const written = withEarlierNulls(version, messageSchema("k8s.io.api.core.v1.PodTemplateSpec"), template);
+  return { spec: { template: sortKeys({ ...written, $patch: "replace" }) } };
+}
+
+function withoutNulls(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withoutNulls);
+  if (typeof value !== "object" || value === null) return value;
+  const members = Object.entries(value).filter(([, member]) => member !== null);
+  return Object.fromEntries(members.map(([key, member]) => [key, withoutNulls(member)]));
+}
+
+/** The template that a revision stores, without the nulls that depend on the version that wrote it. */
+export function templateOf(revision: Pick<Revision, "data">): coreV1.PodTemplateSpec {
+  const data = withoutNulls(revision.data) as { spec?: { template?: coreV1.PodTemplateSpec & { $patch?: string } } } | undefined;
+  const { $patch: _, ...template } = data?.spec?.template ?? {};
+  return template as coreV1.PodTemplateSpec;
+}
+
+/** A revision from before an upgrade must still match its workload, or else every pod would be replaced. */
+export const haveSameTemplate = (a: Pick<Revision, "data">, b: Pick<Revision, "data">): boolean =>
+  deepEqual(a.data, b.data) || deepEqual(templateOf(a), templateOf(b));
 
 export const byRevision = (a: Revision, b: Revision): number => a.revision - b.revision || byCreation(a, b);
 
@@ -39,6 +63,7 @@ export interface HistoryInput<T extends KubeObject> {
   hashLabel: string;
   collisionCount: number | undefined;
   revisions: readonly Revision[];
+  version: KubernetesVersion;
 }
 
 export interface History {
@@ -62,10 +87,9 @@ export function hashOf(revision: Revision): string {
 /** Finds the ControllerRevision for the current template, or plans its creation. */
 export function syncHistory<T extends KubeObject>(input: HistoryInput<T>): History {
   const sorted = [...input.revisions].sort(byRevision);
-  const data = revisionData(input.template);
+  const data = revisionData(input.template, input.version);
   const next = (sorted.at(-1)?.revision ?? 0) + 1;
-  const equal = sorted.filter((r) => deepEqual(r.data, data));
-  const found = equal.at(-1);
+  const found = sorted.findLast((r) => haveSameTemplate(r, { data }));
   if (found) {
     const old = sorted.filter((r) => r !== found);
     if (found === sorted.at(-1)) return { current: found, old, writes: [] };

@@ -1,5 +1,4 @@
 // The API calls behind history.ts: claims an owner's ControllerRevisions, creates them, and detects hash collisions.
-import { deepEqual } from "../../api/equal.ts";
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import type { LabelMatcher } from "../../api/rules/label-matcher.ts";
@@ -9,7 +8,7 @@ import type { Informer } from "../../client/informer.ts";
 import { type Collection, controllerRevisions } from "../../client/resources.ts";
 import { adoptAndRelease, type ControllerContext, execute, recheckDeletionTimestamp } from "./context.ts";
 import { byController, claimObjects, isControlledBy } from "./controller-ref-manager.ts";
-import type { History } from "./history.ts";
+import { type History, haveSameTemplate } from "./history.ts";
 
 export class Revisions<T extends KubeObject> {
   readonly #ctx: ControllerContext;
@@ -52,7 +51,7 @@ export class Revisions<T extends KubeObject> {
         if (write.op !== "create" || !isAlreadyExists(error)) throw error;
         const { namespace, name = "" } = write.object.metadata;
         const found = await this.#ctx.transport.get<appsV1.ControllerRevision>({ ...controllerRevisions, namespace, name });
-        const same = isControlledBy(found, owner) && deepEqual(found.data, (write.object as appsV1.ControllerRevision).data);
+        const same = isControlledBy(found, owner) && haveSameTemplate(found, write.object as appsV1.ControllerRevision);
         if (!same) return "collision";
       }
     }

@@ -9,7 +9,7 @@ import type { Informer } from "../../client/informer.ts";
 import { keyOf, persistentVolumeClaims, pods, statefulSets } from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, executeAll, queueOptions } from "../framework/context.ts";
-import { HASH_LABEL, REVISION_LABEL, syncHistory, truncateHistory } from "../framework/history.ts";
+import { HASH_LABEL, REVISION_LABEL, syncHistory, templateOf, truncateHistory } from "../framework/history.ts";
 import { messageOf, PodControl } from "../framework/pod-control.ts";
 import { timeUntilAvailable } from "../framework/pods.ts";
 import { Revisions } from "../framework/revisions.ts";
@@ -73,6 +73,7 @@ class StatefulSetController implements Controller {
       hashLabel: HASH_LABEL,
       collisionCount: set.status?.collisionCount || undefined,
       revisions,
+      version: this.#ctx.gates.version,
     });
     if (!set.metadata.deletionTimestamp && (await this.#revisions.commit(set, history)) === "collision") {
       const status = { ...set.status, replicas: set.status?.replicas ?? 0, collisionCount: (set.status?.collisionCount ?? 0) + 1 };
@@ -200,11 +201,4 @@ class StatefulSetController implements Controller {
   #recordEvent(set: appsV1.StatefulSet, type: "Normal" | "Warning", reason: string, message: string): void {
     this.#events.event(referenceTo(set, statefulSets), type, reason, message);
   }
-}
-
-/** The template that a revision stores. */
-function templateOf(revision: appsV1.ControllerRevision): coreV1.PodTemplateSpec {
-  const data = revision.data as { spec?: { template?: coreV1.PodTemplateSpec & { $patch?: string } } } | undefined;
-  const { $patch: _, ...template } = data?.spec?.template ?? {};
-  return template as coreV1.PodTemplateSpec;
 }

@@ -1,5 +1,7 @@
 // The differences from upstream's controllers and scheduler that the test accepts.
+
 import type * as appsV1 from "../../../src/api/gen/apps/v1.ts";
+import type { KubeObject } from "../../../src/api/object.ts";
 import type { Difference } from "../findings.ts";
 import { comparedVersions, type Row } from "../row.ts";
 import type { Side } from "./side.ts";
@@ -22,10 +24,18 @@ interface Pattern {
 const ABSENT = /^absent$/;
 const UNSCHEDULABLE = /^"0\/N nodes are available/;
 const MESSAGE = /^status\.conditions\.message$/;
+const CLAIM_IS_GOING = /^"0\/N nodes are available: persistentvolumeclaim \S+ (not found|is being deleted)/;
 const OWNERS = /^absent$|^"(web(-\d+)?|Pod|StatefulSet|(apps\/)?v1)"$|"kind":"(Pod|StatefulSet)"/;
 
 const isPausedWithoutHistory = (side: Side): boolean =>
   ((side.snapshot().Deployment ?? []) as appsV1.Deployment[]).some(({ spec }) => spec.paused && spec.revisionHistoryLimit === 0);
+
+/** Whether both messages are about one PVC that is gone. Each scheduler's retry races with the removal of its finalizer. */
+function namesDeletedClaim(side: Side, { ours, upstream }: Difference): boolean {
+  const [a, b] = [ours, upstream].map((message) => `${message}`.replace("is being deleted", "not found"));
+  const claims = (side.snapshot().PersistentVolumeClaim ?? []) as KubeObject[];
+  return a === b && !claims.some(({ metadata }) => a!.includes(`"${metadata.name}"`));
+}
 
 export const controllerDifferences: readonly Row<Pattern>[] = [
   {
@@ -92,13 +102,6 @@ export const controllerDifferences: readonly Row<Pattern>[] = [
       "Upstream stops at the first pod that is not ready, so after a change to `Retain` it can still delete that pod's PVCs and later ones.",
   },
   {
-    accepts: [
-      { kind: "ControllerRevision", field: /^data\.spec\.template\..*metadata\.creationTimestamp$/, ours: ABSENT, upstream: /^null$/ },
-    ],
-    difference: "In 1.33, the template in a ControllerRevision has no `creationTimestamp: null`.",
-    reason: "With it, the revision would no longer match its workload after an upgrade to 1.34.",
-  },
-  {
     difference: "A StatefulSet that is being deleted in the foreground gets no new ControllerRevision.",
     reason: "Upstream recreates the one that the garbage collector has just deleted.",
   },
@@ -115,8 +118,9 @@ export const schedulerDifferences: readonly Row<Pattern>[] = [
         when: (side, { upstream }) => side.predatesNodeChange(upstream),
         isFinal: true,
       },
+      { kind: "Pod", field: MESSAGE, ours: CLAIM_IS_GOING, upstream: CLAIM_IS_GOING, when: namesDeletedClaim },
     ],
-    difference: "After a node is cordoned or tainted, the message of an unschedulable pod can show that sooner.",
+    difference: "After a node is cordoned or tainted, or a PVC is deleted, the message of an unschedulable pod can show that sooner.",
     reason: "The message changes only when the pod is tried again, and the two schedulers do not retry after exactly the same events.",
   },
   {

@@ -30,6 +30,8 @@ export class Side {
   readonly #describer: Describer;
   readonly #objects = new Map<string, KubeObject>();
   readonly #deletedPods: object[] = [];
+  /** The UIDs of the objects that were created since the scenario last did something. */
+  readonly #created = new Set<string>();
   /** What happened, and does not show in the objects. */
   readonly #history = new Set<string>();
   readonly #refusals: { code: number }[] = [];
@@ -55,12 +57,24 @@ export class Side {
       const before = this.#objects.get(object.metadata.uid!) as coreV1.Pod | undefined;
       if (before?.status?.phase === "Running" && !isReady(before)) this.hasUnreadyPodEnded = true;
     }
+    if (!this.#objects.has(object.metadata.uid!)) this.#created.add(object.metadata.uid!);
+    const isSurplus = object.kind === "Pod" && this.#isSurplus(object as coreV1.Pod);
+    if (isSurplus && !isDeleted && object.metadata.deletionTimestamp) void this.#remove(object as coreV1.Pod).catch(ignoreGone);
     if (!isDeleted) return void this.#objects.set(object.metadata.uid!, object);
     this.#objects.delete(object.metadata.uid!);
     if (object.kind !== "Pod") return;
     const { metadata, spec, status } = object as coreV1.Pod;
     const reason = status?.conditions?.find(({ type }) => type === "DisruptionTarget")?.reason;
-    this.#deletedPods.push({ name: metadata.name, image: spec.containers[0]!.image, node: spec.nodeName, reason });
+    this.#deletedPods.push({ name: metadata.name, image: spec.containers[0]!.image, node: isSurplus ? undefined : spec.nodeName, reason });
+  }
+
+  /**
+   * Whether a pod, if it is deleted now, is one that a ReplicaSet had for only a moment. Its deletion races with the scheduler, and only
+   * a bound pod waits for its kubelet. So it is removed at once, and its node is not compared.
+   */
+  #isSurplus({ metadata, status }: coreV1.Pod): boolean {
+    const isDisrupted = status?.conditions?.some(({ type }) => type === "DisruptionTarget");
+    return this.#created.has(metadata.uid!) && metadata.ownerReferences?.[0]?.kind === "ReplicaSet" && !isDisrupted;
   }
 
   #observeEvent({ reason }: coreV1.Event): void {
@@ -96,6 +110,7 @@ export class Side {
   }
 
   async take(step: SingleStep): Promise<void> {
+    this.#created.clear();
     this.#beforeNodeChange = step.do === "patch" && step.kind === "v1/Node" ? JSON.stringify(this.snapshot()) : "";
     try {
       await this.#take(JSON.parse(JSON.stringify(step).replaceAll(SCOPE, this.#scope)));
@@ -139,6 +154,7 @@ export class Side {
 
   /** Makes one move for each pod. Returns whether there was any. */
   async runKubelets(): Promise<boolean> {
+    this.#created.clear();
     this.#beforeNodeChange = "";
     const moves = this.#pods().map((pod) => ({ pod, move: nextMove(pod, ++this.#started) }));
     // At once, so that controllers rarely act on a part of them.
@@ -146,8 +162,7 @@ export class Side {
       moves
         .map(async ({ pod, move }) => {
           if (move?.status) await this.#setStatus(pod, move.status);
-          if (move?.removes)
-            await this.#api.delete(this.#podTarget(pod), { gracePeriodSeconds: 0, preconditions: { uid: pod.metadata.uid } });
+          if (move?.removes) await this.#remove(pod);
         })
         .map((done) => done.catch(ignoreGone)),
     );
@@ -210,6 +225,10 @@ export class Side {
       metadata: { uid: pod.metadata.uid },
       status,
     });
+  }
+
+  #remove(pod: coreV1.Pod): Promise<unknown> {
+    return this.#api.delete(this.#podTarget(pod), { gracePeriodSeconds: 0, preconditions: { uid: pod.metadata.uid } });
   }
 
   #podTarget(pod: coreV1.Pod): Target & { name: string } {
