@@ -17,7 +17,7 @@ import { create, remove } from "./write.ts";
  * Calls `fn` `count` times in concurrent batches that start at size `first` and double. Stops after the first batch with a failure, so a
  * template that the API server rejects costs one request instead of a thousand. Returns the first failure, if any.
  */
-async function slowStartBatch(count: number, fn: (i: number) => Promise<void>, first = 1): Promise<{ error?: unknown }> {
+export async function slowStartBatch(count: number, fn: (i: number) => Promise<void>, first = 1): Promise<{ error?: unknown }> {
   let done = 0;
   for (let size = Math.min(count, first); size > 0; size = Math.min(2 * size, count - done)) {
     const batch = Array.from({ length: size }, (_, i) => fn(done + i));

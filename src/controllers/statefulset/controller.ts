@@ -10,7 +10,7 @@ import { keyOf, persistentVolumeClaims, pods, statefulSets } from "../../client/
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, executeAll, queueOptions } from "../framework/context.ts";
 import { HASH_LABEL, REVISION_LABEL, syncHistory, templateOf, truncateHistory } from "../framework/history.ts";
-import { messageOf, PodControl } from "../framework/pod-control.ts";
+import { messageOf, PodControl, slowStartBatch } from "../framework/pod-control.ts";
 import { timeUntilAvailable } from "../framework/pods.ts";
 import { Revisions } from "../framework/revisions.ts";
 import { create, patch, remove, update, updateStatus } from "../framework/write.ts";
@@ -110,13 +110,19 @@ class StatefulSetController implements Controller {
     // The PVCs' owner references must be up to date before a pod is deleted.
     await Promise.all(owned.map((pod) => this.#updateStatefulPod(set, pod)));
     const attempts = [
-      ...plan.create.map(({ pod, claims }) => this.#createStatefulPod(set, pod, claims)),
+      this.#createStatefulPods(set, plan.create),
       ...plan.remove.map((pod) =>
         this.#withEvent(set, "Delete", `Pod ${pod.metadata.name}`, () => execute(transport, this.#events, remove(pods, pod))),
       ),
     ];
     const failed = (await Promise.allSettled(attempts)).find((r) => r.status === "rejected");
     if (failed) throw failed.reason;
+  }
+
+  /** In slow-start batches, so that a template that the API server rejects does not get the PVCs of every replica. */
+  async #createStatefulPods(set: appsV1.StatefulSet, missing: StatefulPlan["create"]): Promise<void> {
+    const { error } = await slowStartBatch(missing.length, (i) => this.#createStatefulPod(set, missing[i]!.pod, missing[i]!.claims));
+    if (error !== undefined) throw error;
   }
 
   async #createStatefulPod(set: appsV1.StatefulSet, pod: coreV1.Pod, claims: readonly coreV1.PersistentVolumeClaim[]): Promise<void> {
