@@ -11,10 +11,11 @@ import { randomUUID } from "../platform/uuid.ts";
 import { builtinServices } from "./aggregation/registration.ts";
 import { bootstrapRbac, revokedRules } from "./auth/bootstrap-roles.ts";
 import { migrateToAggregatedRoles, reconcileRbacObject } from "./auth/reconcile.ts";
-import { bootstrapFlowControlObjects, reconcileFlowControlObject } from "./fairness/defaults.ts";
+import { AUTOUPDATE, bootstrapFlowControlObjects, earlierSchemas, reconcileFlowControlObject } from "./fairness/defaults.ts";
 import type { MutableObject } from "./model/object.ts";
 import { loopbackUser } from "./model/request.ts";
 import type { Resource, Resources } from "./registry/registry.ts";
+import type { Entry } from "./storage/entry.ts";
 import { objectKey } from "./storage/keys.ts";
 
 export const systemNamespaces = ["default", "kube-system", "kube-public", "kube-node-lease"];
@@ -29,9 +30,9 @@ const priorityClasses: [name: string, value: number, description: string][] = [
 ];
 
 /** Objects that are recreated at run time if deleted. All other bootstrap objects are only recreated at the next start. */
-const systemObjects = (creationTimestamp: string): KubeObject[] => [
+const systemObjects = (creationTimestamp: string, gates: FeatureGates): KubeObject[] => [
   ...systemNamespaces.map((name) => ({ kind: "Namespace", apiVersion: "v1", metadata: { name } })),
-  ...bootstrapFlowControlObjects(creationTimestamp),
+  ...bootstrapFlowControlObjects(creationTimestamp, gates),
 ];
 
 function startupObjects(gates: FeatureGates): KubeObject[] {
@@ -55,7 +56,7 @@ function resourceFor({ apiVersion = "", kind = "" }: KubeObject, resources: Reso
 
 /** Creates missing objects in bulk, and reconciles the roles. The cache must be loaded. */
 export async function bootstrap(resources: Resources, now: number, gates: FeatureGates): Promise<void> {
-  const all = [...systemObjects(timestamp(now)), ...startupObjects(gates), ...builtinServices(now, resources.disabled)];
+  const all = [...systemObjects(timestamp(now), gates), ...startupObjects(gates), ...builtinServices(now, resources.disabled)];
   const { watchCache: roles } = resources.mustFind("rbac.authorization.k8s.io", "v1", "clusterroles");
   const wanted = all.filter((o) => o.kind === "ClusterRole") as rbac.ClusterRole[];
   migrateToAggregatedRoles(wanted, (name) => roles.get(name)?.object as rbac.ClusterRole | undefined, revokedRules);
@@ -64,11 +65,12 @@ export async function bootstrap(resources: Resources, now: number, gates: Featur
 
 /** Ensures that the system namespaces and the flow control configuration exist. */
 export const ensureSystemObjects = (resources: Resources, now: number, gates: FeatureGates): Promise<void> =>
-  ensureObjects(resources, systemObjects(timestamp(now)), now, gates);
+  ensureObjects(resources, systemObjects(timestamp(now), gates), now, gates);
 
 async function ensureObjects(resources: Resources, all: readonly KubeObject[], now: number, gates: FeatureGates): Promise<void> {
   const creationTimestamp = timestamp(now);
   await update(resources, all);
+  if (gates.has("NoWorkloadLeaderElection")) await deleteEarlierSchemas(resources);
   const missing = all.flatMap((o) => {
     const resource = resourceFor(o, resources);
     const key = objectKey(o.metadata.namespace, o.metadata.name!);
@@ -80,6 +82,17 @@ async function ensureObjects(resources: Resources, all: readonly KubeObject[], n
     return [{ storage: resource.storage, watchCache: resource.watchCache, key, object: deepFreeze(object) }];
   });
   for (const [storage, part] of Map.groupBy(missing, (o) => o.storage)) await storage.createAll(part);
+}
+
+/** Deletes the FlowSchemas that 1.33 created, unless an administrator has taken them over. */
+async function deleteEarlierSchemas(resources: Resources): Promise<void> {
+  const isMaintained = (entry: Entry | undefined): boolean => entry?.object.metadata.annotations?.[AUTOUPDATE] === "true";
+  for (const schema of earlierSchemas) {
+    const { storage, watchCache } = resourceFor(schema, resources);
+    const name = schema.metadata.name!;
+    if (!isMaintained(watchCache.get(name))) continue;
+    await storage.update(watchCache, name, (current) => (isMaintained(current) ? { delete: true } : { keep: true }));
+  }
 }
 
 /** The reconciled object, or undefined if it needs no update. */

@@ -1,7 +1,10 @@
 // What changed from 1.33 to 1.34 and 1.35. The outcomes of the first two are those of kube-apiserver 1.33.4 and 1.34.3.
+
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { MemoryStore } from "../store/memory.ts";
 import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
 import { until } from "../testing/until.ts";
+import { AUTOUPDATE } from "./fairness/defaults.ts";
 import { send, types } from "./testing/raw-requests.ts";
 
 const versions = ["1.33", "1.34", "1.35"] as const;
@@ -26,6 +29,7 @@ const collection = (plural: string, group?: string): string => `${group ? `/apis
 const PODS = collection("pods");
 const CLAIMS = collection("resourceclaims", "resource.k8s.io");
 const SETS = collection("statefulsets", "apps");
+const JOBS = collection("jobs", "batch");
 const SERVICES = collection("services");
 const SLICES = "/apis/resource.k8s.io/v1/resourceslices";
 const CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
@@ -35,6 +39,7 @@ const pod = (container: object = {}, spec: object = {}) => ({ spec: { containers
 const workload = (template: object, spec: object = {}) => ({
   spec: { selector: { matchLabels: { a: "a" } }, template: { metadata: { labels: { a: "a" } }, ...template }, ...spec },
 });
+const job = { spec: { template: pod({}, { restartPolicy: "Never" }) } };
 const storage = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1" } } };
 const service = (spec: object) => ({ spec: { ports: [{ port: 1 }], ...spec } });
 const slice = (spec: object) => ({ spec: { driver: "d", allNodes: true, pool: { name: "p", resourceSliceCount: 1 }, ...spec } });
@@ -49,6 +54,7 @@ const definition = (plural: string, spec: object) => ({
     versions: [{ name: "v1", served: true, storage: true, schema: { openAPIV3Schema: { type: "object", properties: { spec } } } }],
   },
 });
+const withRule = (rule: object) => definition("as", { type: "string", maxLength: 1, "x-kubernetes-validations": [rule] });
 
 test.each<[text: string, versions: string, path: string, body: object]>([
   ['"creationTimestamp":null', "1.33", collection("deployments", "apps"), workload(pod())],
@@ -145,6 +151,19 @@ test.each<[text: string, versions: string, path: string, body: object]>([
     CRDS,
     definition("as", { type: "string", "x-kubernetes-validations": [{ rule: "isSemver(self)" }] }),
   ],
+  ["undeclared reference to 'distinct'", "1.33 1.34", CRDS, withRule({ rule: "[self].distinct() == [self]" })],
+  ["undeclared reference to 'sortBy'", "1.33 1.34", CRDS, withRule({ rule: "[self].sortBy(x, x) == [self]" })],
+  ["fieldPath must be a valid path", "1.33", CRDS, withRule({ rule: "true", fieldPath: ".a" })],
+  ["schemas are required", "1.33", CRDS, { spec: { ...definition("as", {}).spec, versions: [{ name: "v1" }] } }],
+  [
+    "scheduling.tolerations[1]: Duplicate value",
+    "1.33 1.34 1.35",
+    "/apis/node.k8s.io/v1/runtimeclasses",
+    { handler: "a", scheduling: { tolerations: [{ key: "a" }, { key: "a" }] } },
+  ],
+  ['"f:pullPolicy"', "1.35", SETS, workload(pod({}, { volumes: [{ name: "a", image: { reference: "i" } }] }))],
+  ['"f:creationTimestamp"', "1.33", PODS, pod({}, { volumes: [{ name: "a", ephemeral: { volumeClaimTemplate: { spec: storage } } }] })],
+  ['"f:creationTimestamp"', "", SETS, workload(pod())],
   ["unrecognized format", "1.34 1.35", CRDS, definition("as", { type: "string", format: "a" })],
   ["unrecognized format", "1.34", CRDS, definition("as", { type: "string", format: "k8s-short-name" })],
   [
@@ -211,6 +230,30 @@ test.each<[text: string, versions: string, path: string, body: object, subresour
     "",
     { spec: { attacher: null } },
   ],
+  [
+    "reason: Required value: must be set",
+    "1.33",
+    collection("poddisruptionbudgets", "policy"),
+    { spec: {} },
+    "/status",
+    { status: { conditions: [{}] } },
+  ],
+  [
+    "completionTime cannot be set before startTime",
+    "1.33",
+    JOBS,
+    job,
+    "/status",
+    { status: { startTime: "2021-01-01T00:00:00Z", completionTime: "2020-01-01T00:00:00Z" } },
+  ],
+  [
+    "uncountedTerminatedPods needs to be empty",
+    "1.33",
+    JOBS,
+    job,
+    "/status",
+    { status: { conditions: [{ type: "Failed", status: "True" }], uncountedTerminatedPods: { failed: ["a"] } } },
+  ],
   ["63 characters", "1.33 1.34", SETS, workload(pod()), "/scale", { metadata: { labels: { a: LONG } } }],
   ['"f:labels"', "1.34", CLAIMS, claim({}), "/status", ownMetadata],
 ])("%s is in the response to a patch in %s", async (text, expected, path, body, subresource, patch) => {
@@ -231,6 +274,18 @@ test("a pod gets the labels of its Binding and its node's topology from 1.35", a
   };
   expect(await where('"labels":{"a":"a","topology.kubernetes.io/zone":"z"}', bind)).toBe("1.35");
   expect(await where('"labels"', (s) => send(s, { method: "GET", path: `${PODS}/bound` }))).toBe("1.35");
+});
+
+test.each([
+  ["controller.kubernetes.io/pod-deletion-cost", "a", "1.33 1.34"],
+  ["container.apparmor.security.beta.kubernetes.io/c", "unconfined", ""],
+])("a Binding with the annotation %s=%s is accepted in '%s'", async (key, value, expected) => {
+  const bind = async (s: TestApiServer) => {
+    await s.call("POST", PODS, { metadata: { name: value }, ...pod() });
+    const body = { metadata: { name: value, annotations: { [key]: value } }, target: { name: "n" } };
+    return send(s, { method: "POST", path: `${PODS}/${value}/binding`, body });
+  };
+  expect(await where('"code":201', bind)).toBe(expected);
 });
 
 test("the table of ServiceAccounts counts their Secrets until 1.34", async () => {
@@ -274,10 +329,19 @@ describe("a custom resource", () => {
       });
 
   beforeAll(async () => {
-    const properties = { a: { type: "string", maxLength: 1 }, b: { type: "string" }, c: { type: "integer" } };
+    const properties = {
+      a: { type: "string", maxLength: 1 },
+      b: { type: "string" },
+      c: { type: "integer" },
+      d: { type: "string", "x-kubernetes-validations": [{ rule: "self.lastIndexOf('a') == -1" }] },
+      replicas: { type: "number" },
+    };
     const spec = { type: "object", properties, "x-kubernetes-validations": [{ rule: "!has(self.b)", message: "no b" }] };
+    const ports = definition("ports", spec);
+    const scale = { specReplicasPath: ".spec.replicas", statusReplicasPath: ".status.replicas" };
+    Object.assign(ports.spec.versions[0]!, { subresources: { scale } });
     for (const s of servers) {
-      await s.call("POST", CRDS, definition("ports", spec));
+      await s.call("POST", CRDS, ports);
       await until("the CRD", async () => (await s.call("GET", PATH)).code === 200);
     }
   });
@@ -289,6 +353,12 @@ describe("a custom resource", () => {
 
   test("has no integer beyond 64 bits", async () =>
     expect(await where('must be of type integer: "number"', create({ c: 1e19 }))).toBe("1.33 1.34 1.35"));
+
+  test("has no replicas beyond 64 bits, which the error prints as Go does", async () =>
+    expect(await where("1e+19 is of the type float64, expected int64", create({ replicas: 1e19 }))).toBe("1.33 1.34 1.35"));
+
+  test("fails a rule that calls lastIndexOf on an empty string in 1.33", async () =>
+    expect(await where("index out of range: -1", create({ d: "" }))).toBe("1.33"));
 
   test("of a terminating CRD is refused with 405 in 1.33", async () => {
     for (const s of servers) {
@@ -311,6 +381,77 @@ test("an apply needs each key of a list element in 1.33", async () => {
   const path = `${collection("serviceaccounts")}/a?fieldManager=a`;
   const apply = (s: TestApiServer) => send(s, { method: "PATCH", path, type: types.apply, body });
   expect(await where('omits key field "name"', apply)).toBe("1.33");
+});
+
+test("a ResourceSlice's null devices have a manager in 1.34, so that applying devices is a conflict", async () => {
+  const apply = async (s: TestApiServer) => {
+    await s.call("POST", `${SLICES}?fieldManager=a`, { metadata: { name: "emptied" }, ...slice({ devices: [{ name: "a" }] }) });
+    await s.call("PATCH", `${SLICES}/emptied?fieldManager=b`, { spec: { devices: null } }, types.merge);
+    const body = { apiVersion: "resource.k8s.io/v1", kind: "ResourceSlice", spec: { devices: [{ name: "c" }] } };
+    return send(s, { method: "PATCH", path: `${SLICES}/emptied?fieldManager=c`, type: types.apply, body });
+  };
+  expect(await where('conflict with "b"', apply)).toBe("1.34");
+});
+
+test("lastIndexOf fails on an empty string in the policies and webhooks of 1.33", async () => {
+  const GROUP = "/apis/admissionregistration.k8s.io/v1";
+  const [metadata, expression] = [{ name: "a" }, "object.metadata.name.substring(1).lastIndexOf('a') == 0"];
+  const rulesFor = (resource: string) => [{ apiGroups: [""], apiVersions: ["v1"], operations: ["CREATE"], resources: [resource] }];
+  const webhook = {
+    name: "a.example.com",
+    clientConfig: { url: "https://127.0.0.1:1" },
+    admissionReviewVersions: ["v1"],
+    sideEffects: "None",
+    rules: rulesFor("limitranges"),
+    matchConditions: [{ name: "a", expression }],
+  };
+  const create = (plural: string) => (s: TestApiServer) =>
+    send(s, { method: "POST", path: `${collection(plural)}?dryRun=All`, body: { metadata } });
+  for (const s of servers) {
+    await s.call("POST", `${GROUP}/validatingwebhookconfigurations`, { metadata, webhooks: [webhook] });
+    const spec = { matchConstraints: { resourceRules: rulesFor("resourcequotas") }, validations: [{ expression }] };
+    await s.call("POST", `${GROUP}/validatingadmissionpolicies`, { metadata, spec });
+    await s.call("POST", `${GROUP}/validatingadmissionpolicybindings`, {
+      metadata,
+      spec: { policyName: "a", validationActions: ["Deny"] },
+    });
+    await until("the policy", async () => (await create("resourcequotas")(s)).code === 422);
+  }
+  for (const plural of ["resourcequotas", "limitranges"]) expect(await where("index out of range: -1", create(plural))).toBe("1.33");
+});
+
+test("OpenAPI marks a CSR's request as an atomic list until 1.34", async () => {
+  const listTypeIn = async (s: TestApiServer) => {
+    const { schemas } = (await s.call("GET", "/openapi/v3/apis/certificates.k8s.io/v1")).body.components;
+    return schemas["io.k8s.api.certificates.v1.CertificateSigningRequestSpec"].properties.request["x-kubernetes-list-type"];
+  };
+  expect(await Promise.all(servers.map(listTypeIn))).toEqual(["atomic", "atomic", undefined]);
+});
+
+test("1.33 has two more FlowSchemas, which an upgrade deletes unless they opt out of updates", async () => {
+  const PATH = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
+  const codesIn = (s: TestApiServer) =>
+    Promise.all(["endpoint-controller", "workload-leader-election"].map(async (name) => (await s.call("GET", `${PATH}/${name}`)).code));
+  const store = new MemoryStore();
+  {
+    await using old = await startApiServer({ store, kubernetesVersion: "1.33" });
+    expect(await codesIn(old)).toEqual([200, 200]);
+    await old.call("PATCH", `${PATH}/endpoint-controller`, { metadata: { annotations: { [AUTOUPDATE]: "false" } } }, types.merge);
+  }
+  await using upgraded = await startApiServer({ store, kubernetesVersion: "1.34" });
+  expect(await codesIn(upgraded)).toEqual([200, 404]);
+  expect(await codesIn(servers[1]!)).toEqual([404, 404]);
+});
+
+test.each([
+  ["", workload(pod())],
+  ["/status", workload(pod())],
+  ["/scale", {}],
+])("an update of a missing object%s with a UID is a conflict in 1.33", async (subresource, body) => {
+  const put = (uid?: string) => (s: TestApiServer) =>
+    send(s, { method: "PUT", path: `${SETS}/absent${subresource}`, body: { metadata: { name: "absent", uid }, ...body } });
+  expect(await where("UID in precondition: u, UID in object meta: ", put("u"))).toBe("1.33");
+  expect(await where('"code":404', put())).toBe("1.33 1.34 1.35");
 });
 
 test("the error for 2^63 has all of its digits", async () => {

@@ -50,6 +50,8 @@ export interface ManagerOptions extends VersionSchema {
   /** As in the request's path; absent or "" for the object itself. */
   subresource?: string;
   versionConverter?: VersionConverter;
+  /** What a new object is compared with. Defaults to the zero value of `schema`. */
+  empty?: Json;
 }
 
 export interface ApplyOptions extends ManagerOptions {
@@ -229,10 +231,10 @@ export function updateManagedFields(live: object | undefined, next: object, opti
 /** Returns the managedFields of a newly created object, or undefined if the object sets no field that a manager can own. */
 function initialManagedFields(
   next: Json,
-  { schema, manager, apiVersion, time, subresource }: ManagerOptions,
+  { schema, manager, apiVersion, time, subresource, empty }: ManagerOptions,
   ignored: readonly string[],
 ): ManagedFieldsEntry[] | undefined {
-  const text = createdFields(mergeTypeOf(schema), emptyObject(schema), next, ignored);
+  const text = createdFields(mergeTypeOf(schema), empty ?? emptyObject(schema), next, ignored);
   if (!text) return undefined;
   const set = parseInternedJson(text) as FieldSet;
   return [encodeManager({ manager, operation: "Update", apiVersion, time, subresource: subresource ?? "", set })];
@@ -250,7 +252,7 @@ function sameEntries(a: readonly ManagedFieldsEntry[] | null | undefined, b: Man
 function update(managers: Managers, live: VersionedObject | undefined, next: Json, options: ManagerOptions): void {
   const { schema, resetFields } = options;
   reconcile(managers, live, options);
-  const changes = changesIn(options, compare(mergeTypeOf(schema), live?.value ?? emptyObject(schema), next, resetFields));
+  const changes = changesIn(options, compare(mergeTypeOf(schema), live?.value ?? options.empty ?? emptyObject(schema), next, resetFields));
   const written = changes.written;
   removeChangedPaths(managers, changesByVersion(live, next, changes, options));
   if (isEmpty(written)) return;
@@ -286,7 +288,7 @@ export function apply(live: object | undefined, config: object, options: ApplyOp
 function applyConfiguration(live: object | undefined, patch: Json, options: ApplyOptions): ApplyResult {
   checkConfiguration(patch, options);
   const type = mergeTypeOf(options.schema);
-  const base = (live as Json | undefined) ?? emptyObject(options.schema);
+  const base = (live as Json | undefined) ?? options.empty ?? emptyObject(options.schema);
   const managers: Managers = (live && decodeManagers(metadataOf(base)?.managedFields)) || new Map<string, Manager>();
   const before = new Map(managers);
   const liveTypeError = live && customTypeError(live, options);

@@ -1,15 +1,22 @@
 // Creates syntax nodes and expands macros. As in cel-go, all(), exists() and map() become comprehensions, so their costs match cel-go's.
+
 import { ACCUMULATOR, type Element, type Entry, type Expr, type Field } from "./ast.ts";
 import { SyntaxIssue } from "./lexer.ts";
+import { SORT_BY_KEYS } from "./model/functions.ts";
 import type { Value } from "./model/values.ts";
+
+/** Which of the macros that not every environment has are available. */
+export interface OptionalMacros {
+  readonly hasBind: boolean;
+  readonly hasSortBy: boolean;
+}
 
 export class ExprFactory {
   #id = 0;
-  /** Whether cel.bind() is available. */
-  readonly hasBind: boolean;
+  readonly macros: OptionalMacros;
 
-  constructor(hasBind = false) {
-    this.hasBind = hasBind;
+  constructor(macros: OptionalMacros) {
+    this.macros = macros;
   }
 
   literal(offset: number, value: Value): Expr {
@@ -179,7 +186,7 @@ function expandOptMap(factory: ExprFactory, offset: number, name: string, target
 function sortBy(factory: ExprFactory, offset: number, target: Expr, args: readonly Expr[]): Expr {
   const input = factory.ident(offset, "@input");
   const keys = expandCall(factory, offset, "map", input, args);
-  return factory.bind(offset, "@input", target, factory.member(offset, "@sortByAssociatedKeys", factory.ident(offset, "@input"), keys));
+  return factory.bind(offset, "@input", target, factory.member(offset, SORT_BY_KEYS, factory.ident(offset, "@input"), keys));
 }
 
 /** Expands a macro, or returns a plain call. */
@@ -191,12 +198,12 @@ export function expandCall(factory: ExprFactory, offset: number, name: string, t
     return factory.select(offset, tested.operand, tested.field, true);
   }
   if ((name === "optMap" || name === "optFlatMap") && args.length === 2) return expandOptMap(factory, offset, name, target, args);
-  if (factory.hasBind && name === "bind" && args.length === 3 && target.kind === "ident" && target.name === "cel") {
+  if (factory.macros.hasBind && name === "bind" && args.length === 3 && target.kind === "ident" && target.name === "cel") {
     const [variable, value, body] = args as [Expr, Expr, Expr];
     if (variable.kind !== "ident") throw new SyntaxIssue(variable.offset, "cel.bind() variable names must be simple identifiers");
     return factory.bind(offset, variable.name, value, body);
   }
-  if (name === "sortBy" && args.length === 2) return sortBy(factory, offset, target, args);
+  if (factory.macros.hasSortBy && name === "sortBy" && args.length === 2) return sortBy(factory, offset, target, args);
   const macro = macros[`${name}/${args.length}`];
   if (!macro) return factory.member(offset, name, target, ...args);
   const variables = args.slice(0, macro.variables).map((v) => {

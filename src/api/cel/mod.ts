@@ -4,6 +4,7 @@
 // No JavaScript library has the type checker, cost estimates and optional fields that Kubernetes relies on.
 
 import type { FeatureGates } from "../features/gates.ts";
+import type { KubernetesVersion } from "../version.ts";
 import { type Expr, formatIssues, type Issue } from "./ast.ts";
 import { type CheckedAst, check, type Declarations } from "./checker.ts";
 import { estimateCost } from "./estimate.ts";
@@ -12,10 +13,10 @@ import { kubernetes } from "./library/kubernetes.ts";
 import { cidrType, ipType } from "./library/net.ts";
 import { operators } from "./library/operators.ts";
 import { standard } from "./library/standard.ts";
-import { jsonPatch, strings } from "./library/strings.ts";
+import { failingOnEmptyString, jsonPatch, strings } from "./library/strings.ts";
 import { time } from "./library/time.ts";
 import { formatCallIssue, invalidLiteralIssue, mixedTypeIssue, quotedFieldNameIssues } from "./literals.ts";
-import { type Functions, merge } from "./model/functions.ts";
+import { type Functions, merge, SORT_BY_KEYS } from "./model/functions.ts";
 import {
   boolType,
   bytesType,
@@ -48,8 +49,7 @@ export const PER_CALL_COST_LIMIT = 1_000_000;
 /** The runtime cost budget for all rules of one object. */
 export const PER_OBJECT_COST_BUDGET = 10_000_000;
 
-const baseFunctions: Functions = merge(operators, standard, time, strings, collections, kubernetes);
-const latestFunctions: Functions = merge(baseFunctions, includes);
+const latestFunctions: Functions = merge(operators, standard, time, strings, collections, kubernetes, includes);
 /** Includes functions that earlier versions of kubun accepted and upstream does not. */
 const storedFunctions: Functions = merge(latestFunctions, jsonPatch, {
   sign: kubernetes.sign!.map((overload) => ({ ...overload, member: true })),
@@ -86,6 +86,8 @@ export interface Environment {
   readonly isNew?: boolean;
   /** Limits the functions to those that new expressions can call in this version. Stored expressions can call every function. */
   readonly gates?: FeatureGates | undefined;
+  /** The version whose results the functions give. Defaults to the latest. */
+  readonly version?: KubernetesVersion | undefined;
 }
 
 /** The type names that expressions can use as values, as in type(x) == string. */
@@ -113,20 +115,31 @@ const compileFailure = (source: string, issues: readonly Issue[]): CompileError 
   error: `compilation failed: ${formatIssues(source, issues)}`,
 });
 
-function functionsIn({ gates, isNew }: Environment): Functions {
-  if (gates && !gates.has("CELSemver")) {
-    const { semver: _, isSemver: __, ...others } = baseFunctions;
-    return others;
-  }
-  if (gates && !gates.has("CELIncludes")) return baseFunctions;
-  return isNew ? latestFunctions : storedFunctions;
+const listFunctions = ["distinct", "flatten", "lists.range", "reverse", "slice", "sort", SORT_BY_KEYS];
+
+/** The names of the functions that new expressions cannot call yet. */
+const laterFunctions = (gates: FeatureGates): string[] => [
+  ...(gates.has("CELSemver") ? [] : ["semver", "isSemver"]),
+  ...(gates.has("CELLists") ? [] : listFunctions),
+  ...(gates.has("CELIncludes") ? [] : Object.keys(includes)),
+];
+
+function callableFunctions({ gates, isNew }: Environment): Functions {
+  const missing = gates ? laterFunctions(gates) : [];
+  if (missing.length === 0) return isNew ? latestFunctions : storedFunctions;
+  return Object.fromEntries(Object.entries(latestFunctions).filter(([name]) => !missing.includes(name)));
+}
+
+function functionsIn(environment: Environment): Functions {
+  const functions = callableFunctions(environment);
+  return environment.version === "1.33" ? { ...functions, lastIndexOf: functions.lastIndexOf!.map(failingOnEmptyString) } : functions;
 }
 
 /** Parses, checks and compiles an expression, or returns all errors in upstream's format. */
 export function compileExpression(source: string, environment: Environment): CompiledExpression | CompileError {
-  const parsed = parse(source, environment.hasBind);
-  if ("issues" in parsed) return compileFailure(source, parsed.issues);
   const functions = functionsIn(environment);
+  const parsed = parse(source, { hasBind: environment.hasBind === true, hasSortBy: SORT_BY_KEYS in functions });
+  if ("issues" in parsed) return compileFailure(source, parsed.issues);
   const declarations: Declarations = {
     variables: new Map(Object.entries(environment.variables)),
     types: (name) => (Object.hasOwn(builtinTypes, name) ? builtinTypes[name] : environment.types?.(name)),

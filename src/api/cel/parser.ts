@@ -2,7 +2,7 @@
 import type { Element, Entry, Expr, Field, Issue } from "./ast.ts";
 import { qualifiedName } from "./ast.ts";
 import { SyntaxIssue, type Token, tokenize } from "./lexer.ts";
-import { ExprFactory, expandCall } from "./macros.ts";
+import { ExprFactory, expandCall, type OptionalMacros } from "./macros.ts";
 
 /** Upstream's nesting limit. */
 const MAX_DEPTH = 250;
@@ -23,13 +23,12 @@ const reserved = new Set(
 const constants: Readonly<Record<string, boolean | null>> = { true: true, false: false, null: null };
 const OPERAND = "{'[', '{', '(', '.', '-', '!', 'true', 'false', 'null', NUM_FLOAT, NUM_INT, NUM_UINT, STRING, BYTES, IDENTIFIER}";
 
-/** @param hasBind whether cel.bind() is available */
-export function parse(source: string, hasBind = false): { expr: Expr } | { issues: Issue[] } {
+export function parse(source: string, macros: OptionalMacros): { expr: Expr } | { issues: Issue[] } {
   const size = [...source].length;
   if (size > MAX_CODE_POINTS)
     return { issues: [{ offset: 0, message: `expression code point size exceeds limit: size: ${size}, limit ${MAX_CODE_POINTS}` }] };
   try {
-    return { expr: new Parser(tokenize(source), new ExprFactory(hasBind)).parse() };
+    return { expr: new Parser(tokenize(source), new ExprFactory(macros)).parse() };
   } catch (e) {
     if (e instanceof SyntaxIssue) return { issues: [{ offset: e.offset, message: e.message }] };
     throw e;

@@ -21,6 +21,8 @@ export const versionChanges = {
     CELSemver: "New CEL expressions can call semver and isSemver.",
     OversizedPodUnresolvable: "Preemption skips a node whose allocatable resources are less than the pod's requests.",
     ReadWriteOncePodReason: "The scheduler's reason for a ReadWriteOncePod claim in use is reworded.",
+    NoWorkloadLeaderElection: "The FlowSchemas for leader election with Endpoints and ConfigMaps are deleted.",
+    NotFoundBeforePrecondition: "An update of a missing object gets 404 even if it has a UID, not 409.",
   },
   "1.35": {
     GateDependencies: "A feature gate cannot be on while one that it depends on is off.",
@@ -37,6 +39,8 @@ export const versionChanges = {
     EmptyDriverNameOnlyRequired: "An empty driver name is only Required, not also Invalid.",
     DeviceRequestFieldsDropped:
       "A claim's tolerations and distinctAttribute are dropped while their gates are off, and allocationTimestamp is not.",
+    CELLists: "New CEL expressions can call the list functions of cel-go, such as sort and distinct.",
+    BindingAnnotationValuesValidated: "The values of well-known annotations in a Binding are validated, as in a pod.",
   },
   "1.36": {
     NonStandardIPInvalid: "The warning for a non-standard IP address or CIDR calls it invalid.",

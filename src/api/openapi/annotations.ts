@@ -1,4 +1,4 @@
-// Upstream's OpenAPI markers (+required, +optional, +enum) that cannot be derived from proto/.
+// Upstream's OpenAPI markers (+required, +optional, +enum, +listType) that cannot be derived from proto/.
 // The markers affect only the OpenAPI documents, not encoding or validation.
 import type { FieldSchema } from "../schema.ts";
 import { existsIn, type KubernetesVersion, type VersionRange } from "../version.ts";
@@ -155,6 +155,13 @@ const withoutEnum: Readonly<Record<string, VersionRange>> = {
   "resource.v1.ExactDeviceRequest.allocationMode": until135,
 };
 
+/** The versions in which a field is marked as an atomic list, although it is no list. */
+const markedAsList: Readonly<Record<string, VersionRange>> = {
+  "certificates.v1.CertificateSigningRequestSpec.request": until135,
+  "certificates.v1.CertificateSigningRequestStatus.certificate": until135,
+  "k8s.io.apimachinery.pkg.apis.meta.v1.Status.details": until135,
+};
+
 const keyOf = (message: string, { json }: FieldSchema): string => `${message.replace("k8s.io.api.", "")}.${json}`;
 
 export function isRequired(message: string, field: FieldSchema, version: KubernetesVersion): boolean {
@@ -169,5 +176,10 @@ export function enumOf(message: string, field: FieldSchema, version: KubernetesV
   return field.values?.closed ? field.values.values.toSorted() : enums[key];
 }
 
+export function listTypeOf(message: string, field: FieldSchema, version: KubernetesVersion): string | undefined {
+  const lifetime = markedAsList[keyOf(message, field)];
+  return lifetime && existsIn(version, lifetime) ? "atomic" : field.listType;
+}
+
 /** Serializes the tables, so that the OpenAPI documents' hashes change when the tables do. */
-export const annotationsText = (): string => JSON.stringify([required, enums, withoutEnum]);
+export const annotationsText = (): string => JSON.stringify([required, enums, withoutEnum, markedAsList]);

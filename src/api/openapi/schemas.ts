@@ -6,7 +6,7 @@ import type { Kind } from "../kinds/model/kind.ts";
 import { apiVersion, type GroupVersionKind } from "../object.ts";
 import type { FieldSchema, MessageSchema } from "../schema.ts";
 import type { KubernetesVersion } from "../version.ts";
-import { enumOf, isRequired } from "./annotations.ts";
+import { enumOf, isRequired, listTypeOf } from "./annotations.ts";
 import { docOf } from "./docs.ts";
 
 export type Dialect = 2 | 3;
@@ -88,7 +88,8 @@ function property(message: string, f: FieldSchema, dialect: Dialect, version: Ku
   if (doc !== undefined) keywords.description = doc;
   if (f.default !== undefined && dialect === 3 && !f.list && !f.map) keywords.default = f.default;
   if (f.listMapKeys) keywords["x-kubernetes-list-map-keys"] = f.listMapKeys;
-  if (f.listType) keywords["x-kubernetes-list-type"] = f.listType;
+  const listType = listTypeOf(message, f, version);
+  if (listType) keywords["x-kubernetes-list-type"] = listType;
   if (f.mapType ?? f.structType) keywords["x-kubernetes-map-type"] = f.mapType ?? f.structType;
   if (f.patchMergeKey) keywords["x-kubernetes-patch-merge-key"] = f.patchMergeKey;
   if (f.patchStrategy) keywords["x-kubernetes-patch-strategy"] = f.patchStrategy.join(",");

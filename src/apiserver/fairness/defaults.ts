@@ -2,6 +2,7 @@
 // (k8s.io/apiserver/pkg/apis/flowcontrol/bootstrap).
 
 import { deepEqual } from "../../api/equal.ts";
+import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as flowcontrol from "../../api/gen/flowcontrol/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { mandatoryFlowSchemas, mandatoryPriorityLevels } from "../../api/validation/mandatory-flow-control.ts";
@@ -36,7 +37,8 @@ type DistinguisherMethod = "ByUser" | "ByNamespace" | undefined;
 
 const group = (name: string): flowcontrol.Subject => ({ kind: "Group", group: { name } });
 const user = (name: string): flowcontrol.Subject => ({ kind: "User", user: { name } });
-const accounts = (namespace: string): flowcontrol.Subject => ({ kind: "ServiceAccount", serviceAccount: { namespace, name: "*" } });
+const account = (namespace: string, name: string): flowcontrol.Subject => ({ kind: "ServiceAccount", serviceAccount: { namespace, name } });
+const accounts = (namespace: string): flowcontrol.Subject => account(namespace, "*");
 const everybody = [group("system:unauthenticated"), group("system:authenticated")];
 
 const resources = (verbs: string[], apiGroups: string[], names: string[], clusterScope: boolean): flowcontrol.ResourcePolicyRule => ({
@@ -73,6 +75,7 @@ const mandatorySchema = (name: string): flowcontrol.FlowSchema => ({
   spec: mandatoryFlowSchemas.get(name)!,
 });
 
+const electionVerbs = ["get", "create", "update"];
 const leases = (...verbs: string[]) => resources(verbs, ["coordination.k8s.io"], ["leases"], false);
 
 export const defaultSchemas: readonly flowcontrol.FlowSchema[] = [
@@ -84,7 +87,7 @@ export const defaultSchemas: readonly flowcontrol.FlowSchema[] = [
     ["system-leader-election", "leader-election", 100],
     "ByUser",
     [user("system:kube-controller-manager"), user("system:kube-scheduler"), accounts("kube-system")],
-    { resourceRules: [leases("get", "create", "update")] },
+    { resourceRules: [leases(...electionVerbs)] },
   ),
   schema(["system-node-high", "node-high", 400], "ByUser", [group("system:nodes")], {
     resourceRules: [resources(["*"], [""], ["nodes", "nodes/status"], true), leases("*")],
@@ -98,6 +101,23 @@ export const defaultSchemas: readonly flowcontrol.FlowSchema[] = [
   mandatorySchema("catch-all"),
 ];
 
+/** Those of 1.33 for leader election with Endpoints and ConfigMaps. The first keeps ordinary writes of Endpoints out of the second. */
+export const earlierSchemas: readonly flowcontrol.FlowSchema[] = [
+  schema(
+    ["endpoint-controller", "workload-high", 150],
+    "ByUser",
+    [
+      user("system:kube-controller-manager"),
+      account("kube-system", "endpoint-controller"),
+      account("kube-system", "endpointslicemirroring-controller"),
+    ],
+    { resourceRules: [resources(electionVerbs, [""], ["endpoints"], false)] },
+  ),
+  schema(["workload-leader-election", "leader-election", 200], "ByUser", [accounts("kube-system")], {
+    resourceRules: [resources(electionVerbs, [""], ["endpoints", "configmaps"], false), leases(...electionVerbs)],
+  }),
+];
+
 /** A FlowSchema's Dangling condition. */
 export const danglingCondition = (level: string, exists: boolean): flowcontrol.FlowSchemaCondition => ({
   type: "Dangling",
@@ -107,9 +127,9 @@ export const danglingCondition = (level: string, exists: boolean): flowcontrol.F
 });
 
 /** The bootstrap flow control objects. */
-export const bootstrapFlowControlObjects = (lastTransitionTime: string): KubeObject[] => [
+export const bootstrapFlowControlObjects = (lastTransitionTime: string, gates: FeatureGates): KubeObject[] => [
   ...defaultLevels,
-  ...defaultSchemas.map((s) => ({
+  ...[...defaultSchemas, ...(gates.has("NoWorkloadLeaderElection") ? [] : earlierSchemas)].map((s) => ({
     ...s,
     status: { conditions: [{ ...danglingCondition(s.spec.priorityLevelConfiguration.name, true), lastTransitionTime }] },
   })),

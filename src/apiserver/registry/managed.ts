@@ -1,15 +1,16 @@
 // Connects the verbs to field management (metadata.managedFields, src/api/apply).
 
-import { apply, type ManagerOptions, updateManagedFields } from "../../api/apply/mod.ts";
+import { apply, emptyObject, type ManagerOptions, updateManagedFields } from "../../api/apply/mod.ts";
 import type { VersionSchema } from "../../api/apply/versions.ts";
+import { withEarlierNulls, writesNulls } from "../../api/codec/earlier-nulls.ts";
 import type { ManagedFieldsEntry } from "../../api/gen/meta/v1.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { schemaForVersion } from "../../api/schema.ts";
 import { badRequest } from "../../api/status.ts";
+import type { KubernetesVersion } from "../../api/version.ts";
 import type { MutableObject } from "../model/object.ts";
-import type { RequestContext } from "../model/request.ts";
 import type { RequestScope } from "./body.ts";
 import { type Body, decodeBody, duplicateMessages, reportStrictErrors } from "./body.ts";
 import { type Conversions, otherVersions } from "./manager-versions.ts";
@@ -42,18 +43,22 @@ function versionsOf(
   return { ...versionOf(info), versionConverter: otherVersions(info, conversions, versionOf) };
 }
 
+/** Upstream manages the fields of an object's JSON, so a null that the version writes has an owner too. */
+const asManaged = <T extends object>({ schema }: Kind, object: T, version: KubernetesVersion): T =>
+  writesNulls(version) ? withEarlierNulls(version, schema, object) : object;
+
 /** Computes managedFields for an update. The request's field manager takes ownership of the fields that differ from the live object. */
 export function managedFieldsOf(
-  info: Kind,
+  { info, gates: { version }, context }: RequestScope,
   live: KubeObject | undefined,
   next: MutableObject,
-  context: RequestContext,
   subresource: string,
   time: string,
   conversions: Conversions = [],
 ): ManagedFieldsEntry[] | undefined {
-  return updateManagedFields(live, next, {
+  return updateManagedFields(live && asManaged(info, live, version), asManaged(info, next, version), {
     ...versionsOf(info, subresource, conversions),
+    empty: live ? undefined : asManaged(info, emptyObject(info.schema), version),
     manager: context.fieldManager || UNKNOWN_MANAGER,
     time,
     subresource,
@@ -77,9 +82,11 @@ export function serverSideApply(
     .map((v) => (typeof v === "string" ? v : ""));
   if (given !== apiVersion(info) || kind !== info.kind)
     throw badRequest(`invalid object type: ${given!.includes("/") ? given : `/${given}`}, Kind=${kind}`);
-  const result = apply(current, value, {
+  const schema = schemaForVersion(gates.version, info.schema);
+  const result = apply(current && asManaged(info, current, gates.version), value, {
     ...versionsOf(info, subresource, conversions),
-    schema: schemaForVersion(gates.version, info.schema),
+    schema,
+    empty: asManaged(info, emptyObject(schema), gates.version),
     manager: context.fieldManager || UNKNOWN_MANAGER,
     time: timestamp(Date.now()),
     subresource,

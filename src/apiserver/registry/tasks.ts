@@ -48,8 +48,8 @@ export const tasks = {
         ? serverSideApply(scope, current, body, subresource, conversions)
         : patchObject(scope, type, current!, body, subresource),
     ),
-  managedFields: ({ info, context }: RequestScope, { live, next, subresource, time, conversions }: Update) =>
-    catchConversionRequest(() => managedFieldsOf(info, live, next, context, subresource, time, conversions)),
+  managedFields: (scope: RequestScope, { live, next, subresource, time, conversions }: Update) =>
+    catchConversionRequest(() => managedFieldsOf(scope, live, next, subresource, time, conversions)),
   check: validateWrite,
 };
 

@@ -1,5 +1,6 @@
 // pods/binding, through which a scheduler assigns a pod to a node.
 
+import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { kindOf } from "../../api/kinds/mod.ts";
 import { dns1123Subdomain } from "../../api/names.ts";
@@ -20,10 +21,10 @@ import { successMeta, successStatus } from "./success.ts";
 const info = kindOf({ group: "", version: "v1", kind: "Binding" })!;
 
 /** A Binding's annotations are copied to the pod, so they must pass pod annotation validation. */
-function checkPodAnnotations({ metadata, spec }: core.Pod, old: core.Pod): void {
+function checkPodAnnotations({ metadata, spec }: core.Pod, old: core.Pod, gates: FeatureGates): void {
   const errors = new Errors();
   validatePodAnnotationsUpdate(metadata.annotations, old.metadata.annotations, errors);
-  validatePodAnnotations(metadata.annotations, spec, "metadata.annotations", errors);
+  if (gates.has("BindingAnnotationValuesValidated")) validatePodAnnotations(metadata.annotations, spec, "metadata.annotations", errors);
   if (errors.list.length) throw invalid({ kind: "Binding" }, "", errors.list);
 }
 
@@ -72,7 +73,7 @@ export const binding: Subresource<core.Binding> = {
         // Share the other fields with the stored pod, so that comparisons can skip them.
         const next = { ...pod, metadata: { ...pod.metadata }, spec: { ...pod.spec, nodeName: node } as core.PodSpec };
         next.metadata.annotations = { ...next.metadata.annotations, ...annotations };
-        if (object.metadata.annotations) checkPodAnnotations(next, pod);
+        if (object.metadata.annotations) checkPodAnnotations(next, pod, registry.gates);
         next.metadata.labels = { ...next.metadata.labels, ...labels, ...topology };
         for (const field of ["annotations", "labels"] as const)
           if (Object.keys(next.metadata[field] ?? {}).length === 0) delete next.metadata[field];

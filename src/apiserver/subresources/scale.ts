@@ -73,7 +73,7 @@ export function scaleSubresource(replicas: ReplicasAccessor): Required<Pick<Subr
         const entries =
           patchType === "apply"
             ? sent.metadata.managedFields
-            : managedFieldsOf(info, managed, sent, context, "scale", timestamp(registry.now()));
+            : managedFieldsOf({ info, gates: registry.gates, context }, managed, sent, "scale", timestamp(registry.now()));
         object.metadata.managedFields = managersAfterScale(object, replicas.path, entries);
         const attributes = { operation: "update", resource, subresource: "scale", bodyKind: info, old, context } as const;
         const desired = await runAdmission(registry, { ...attributes, object: sent });

@@ -7,7 +7,16 @@ import { type Kind, patchTypesOf } from "../../api/kinds/model/kind.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { valuesAddedByPatch } from "../../api/patch/json.ts";
 import { type FieldRequirement, fieldRequirements } from "../../api/rules/selectors.ts";
-import { badRequest, internalError, isForbidden, methodNotAllowed, notFound, unsupportedMediaType } from "../../api/status.ts";
+import {
+  badRequest,
+  internalError,
+  isForbidden,
+  isNotFound,
+  methodNotAllowed,
+  notFound,
+  type StatusError,
+  unsupportedMediaType,
+} from "../../api/status.ts";
 import type { ListOptions, PatchType, Target, WatchOptions } from "../../client/transport.ts";
 import { nodeNameOfUser } from "../auth/node-identity.ts";
 import { forbiddenFor } from "../auth/rbac.ts";
@@ -19,12 +28,13 @@ import { type DeleteOptions, type DeleteResult, remove, removeCollection } from 
 import { get, type ListResult, list, unreadableWarning } from "../registry/read.ts";
 import type { Registry, Resource, Subresource } from "../registry/registry.ts";
 import { parseShard, type Shard } from "../registry/shards.ts";
-import { checkNamespace, nameMismatch } from "../registry/steps.ts";
+import { checkNamespace, failedPrecondition, nameMismatch } from "../registry/steps.ts";
 import { decode, patch } from "../registry/tasks.ts";
 import { invalidUnsafeDeleteError, isUnsafeDelete, removeUnreadable } from "../registry/unsafe-delete.ts";
 import { type Watcher, watch } from "../registry/watch.ts";
 import { create, update } from "../registry/write.ts";
 import type { Entry } from "../storage/entry.ts";
+import { objectKey } from "../storage/keys.ts";
 import { scale } from "../subresources/scale.ts";
 import { readWholeObject } from "../subresources/subresource.ts";
 import { type FailedWrite, lastAppliedManifest, replaceDefaultObject } from "./default-objects.ts";
@@ -256,7 +266,14 @@ export class Api {
     // A name mismatch is reported before NotFound.
     if (object.metadata.name !== target.name) throw nameMismatch(object.metadata.name, target.name);
     checkNamespace(resource, object, target.namespace);
-    if (sub?.write) return sub.write(this.registry, resource, context, target, () => copy(object) as typeof object);
+    const { uid } = object.metadata;
+    // 1.33 checks the UID before it notices that the object is missing.
+    const uidFirst = (error: unknown): never => {
+      const isMissing = isNotFound(error) && (error as StatusError).status.details?.name === target.name;
+      if (!uid || !isMissing || this.registry.gates.has("NotFoundBeforePrecondition")) throw error;
+      throw failedPrecondition({ resource, context }, objectKey(target.namespace, target.name), "UID", uid);
+    };
+    if (sub?.write) return sub.write(this.registry, resource, context, target, () => copy(object) as typeof object).catch(uidFirst);
     if (sub && !subresourceOf(resource.info, target.subresource!).verbs.includes("update")) throw methodNotAllowed();
     let first = true;
     return update(
@@ -277,7 +294,7 @@ export class Api {
         requestBody: body.value,
         authorizeCreate: resource.info.createOnUpdate ? () => this.authorize(context, "create", target) : undefined,
       },
-    ).catch((error: unknown) => this.#replaceDefault(error, context, resource, target, body));
+    ).catch((error: unknown) => this.#replaceDefault(error, context, resource, target, body).catch(uidFirst));
   }
 
   async patch(context: RequestContext, target: NamedTarget, type: PatchType, lazyBody: LazyBody<Body>): Promise<WriteResult> {

@@ -244,7 +244,7 @@ export const reviewResources = (options: ReviewOptions): VirtualResource[] =>
       info,
       async create(context, target, object) {
         dedupeOwners({ object, context });
-        const managedFields = managedFieldsOf(info, undefined, object, context, "", timestamp(Date.now()));
+        const managedFields = managedFieldsOf({ info, gates: options.gates, context }, undefined, object, "", timestamp(Date.now()));
         dropDisabled(info.schema, options.gates, object);
         const { metadata, spec = {}, ...rest } = object;
         if (info.namespaced) metadata.namespace ||= target.namespace;

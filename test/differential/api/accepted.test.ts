@@ -16,6 +16,7 @@ function unaccepted(kind: string, ours: Body, upstream: Body, version: string): 
     hasEmpty: true,
     hasListAsString: false,
     hasOddSegment: false,
+    hadRepeatedFinalizer: false,
     isRejected: "code" in ours,
     isUnchanged: false,
   };

@@ -36,7 +36,6 @@ const SCALABLE = /^(Deployment|ReplicaSet|StatefulSet|ReplicationController|Widg
 const ALLOCATED = /spec\.(clusterIPs|ipFamil|ports\[\d?\]\.nodePort|healthCheckNodePort)/;
 const NOT_ALLOCATED =
   /(Unsupported|Duplicate|Invalid value: \S+ (first value|must not be an IPv4-mapped|must be (empty|a valid|'Require|'Single)|may specify|expected an|failed to allocate|provided port|(\w+ is |this cluster is )?not configured))/;
-const only133 = { versions: ["1.33"] };
 const until134 = { versions: ["1.33", "1.34"] };
 const until135 = { versions: ["1.33", "1.34", "1.35"] };
 const since137 = { versions: ["1.37", "1.38"] };
@@ -88,6 +87,8 @@ export const apiDifferences: readonly Row<Pattern>[] = [
   {
     accepts: [
       object(withOptionalKeys, MANAGERS, /"i:\d+"/, OWNERSHIP),
+      // An applied empty name is a key, but is not stored.
+      object("ServiceAccount", MANAGERS, /"f:secrets":\{.*"k:\{\\"name\\":\\"\\"\}"/, ABSENT),
       object(/^(FlowSchema|PriorityLevelConfiguration)$/, MANAGERS, OWNERSHIP, ABSENT, { hasStatus: true }),
       error(withOptionalKeys, ANY_FIELD, /^(200|409|422)/, /^500 \(failed to create (manager|typed live).*omits (all )?key field/),
       object(/^(FlowSchema|PriorityLevelConfiguration)$/, /^metadata\.managedFields/, /k:\{\\"type\\":\\"\\"\}/, OWNERSHIP),
@@ -216,9 +217,14 @@ export const apiDifferences: readonly Row<Pattern>[] = [
     reason: "Clients retry a 500.",
   },
   {
-    accepts: [error("Pod", /^metadata\.annotations/, INVALID, /^(201|404|409)/, { subresource: "binding", ...until134 })],
-    difference: "A Binding's annotations are validated as a pod's.",
-    reason: "They are copied to the pod. Upstream 1.34 and earlier store invalid ones.",
+    accepts: [
+      error("Pod", /^metadata\.annotations(\[\])?$/, /^422 (Forbidden|Too long|Invalid value: .*(name|prefix))/s, /^(201|404|409)/, {
+        subresource: "binding",
+        ...until134,
+      }),
+    ],
+    difference: "Before 1.35 too, a Binding cannot have an invalid annotation key, or change a pod's AppArmor or mirror annotation.",
+    reason: "Upstream stores such a key, and then rejects every status of the pod. The other two would bypass admission.",
   },
   {
     accepts: [error("Service", /^($|spec|metadata)/, INVALID, /^500 .*failed to allocate requested HealthCheck/)],
@@ -416,6 +422,11 @@ export const apiDifferences: readonly Row<Pattern>[] = [
     reason: "Nothing changed, so kubun writes nothing.",
   },
   {
+    accepts: [object(WITH_METADATA, "metadata.finalizers[]", PRESENT, PRESENT, { verb: "strategic", hadRepeatedFinalizer: true })],
+    difference: "After a strategic merge patch of an object that has a finalizer twice, the finalizers can have another order.",
+    reason: "Their order means nothing, and upstream's then depends on the capacity of a Go slice.",
+  },
+  {
     accepts: [warning(WITH_METADATA, /ownerReferences contains duplicate/, ABSENT, PRESENT, { verb: "update", isRejected: true })],
     difference: "An update of an object that does not exist gets no warning for a repeated owner.",
     reason: "kubun responds with 404 first.",
@@ -524,22 +535,6 @@ export const apiDifferences: readonly Row<Pattern>[] = [
     reason: "Upstream's come from the error recovery of its generated parser.",
   },
   {
-    accepts: [
-      object(WITH_METADATA, /^metadata\.managedFields.*\.f:(creationTimestamp|metadata\.\.)$/, ABSENT, "{}", only133),
-      object(WITH_METADATA, /^metadata\.managedFields/, OWNERSHIP, /"f:creationTimestamp"/, only133),
-      object("ResourceSlice", MANAGERS, /^(?!.*"f:devices")/, /"f:devices"/, until134),
-      object("ResourceSlice", /\.fieldsV1\.f:spec$/, ABSENT, '{"f:devices":{}}', until134),
-      object("ResourceSlice", /\.f:spec\.f:devices$/, OWNERSHIP, OWNERSHIP, until134),
-    ],
-    difference: "A template's `creationTimestamp: null` in 1.33, and a ResourceSlice's `devices: null` until 1.34, have no manager.",
-    reason: "Only responses have these nulls. If they were stored, an upgrade would change every pod template.",
-  },
-  {
-    difference:
-      "The OpenAPI schemas of a Status's `details`, and of a CSR's `request` and `certificate`, have no `x-kubernetes-list-type`.",
-    reason: "They are not lists. Upstream marks them as atomic ones until 1.34.",
-  },
-  {
     difference: "Descriptions of table columns are worded differently.",
     reason: "kubun does not copy upstream's documentation.",
   },
@@ -550,7 +545,3 @@ export const isAccepted = (difference: Difference, circumstances: Circumstances)
     ({ accepts = [], onlyAgainst = circumstances.version }) =>
       onlyAgainst === circumstances.version && accepts.some((pattern) => matches(pattern, difference, circumstances)),
   );
-
-/** @param line of an inventory of scripts/upstream/inventories.ts */
-export const isAcceptedInSchema = (line: string): boolean =>
-  /(\.Status\.details|\.CertificateSigningRequest\w+\.(request|certificate)): x-kubernetes-list-type atomic$/.test(line);

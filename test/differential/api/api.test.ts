@@ -2,13 +2,15 @@
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { inventories } from "../../../scripts/upstream/inventories.ts";
+import type { FlowSchema } from "../../../src/api/gen/flowcontrol/v1.ts";
 import { parseKubernetesVersion } from "../../../src/api/version.ts";
+import { AUTOUPDATE } from "../../../src/apiserver/fairness/defaults.ts";
 import { apiContract } from "../../../src/apiserver/testing/contract.ts";
 import { exhaustive, lacks } from "../../../src/testing/needs.ts";
 import { seed, seeded } from "../../../src/testing/seed.ts";
 import { eventually, until } from "../../../src/testing/until.ts";
 import { cases, upstreamBefore, upstreamProgram, upstreamSince } from "../setup.ts";
-import { isAcceptedInSchema } from "./accepted.ts";
+import type { Client } from "./client.ts";
 import { combinations } from "./combinations.ts";
 import { creatableKinds } from "./discovery.ts";
 import { Random } from "./edits.ts";
@@ -33,6 +35,12 @@ const report = ({ script, difference }: Finding): string =>
     `kubun:    ${difference.ours}`,
     `upstream: ${difference.upstream}`,
   ].join("\n");
+
+/** The names and specs of those that the server maintains. */
+async function builtInFlowControl(client: Client, plural: string): Promise<[string, object][]> {
+  const { items } = await client.get<{ items: FlowSchema[] }>(`/apis/flowcontrol.apiserver.k8s.io/v1/${plural}`);
+  return items.filter(({ metadata }) => metadata.annotations?.[AUTOUPDATE]).map(({ metadata, spec }) => [metadata.name!, spec]);
+}
 
 describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kube-apiserver", () => {
   let servers: Servers;
@@ -71,9 +79,17 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kub
       // Upstream publishes a custom resource's schema some time after it lists the resource.
       await eventually(async () => {
         const [a, b] = [new Set(await of(servers.both[0])), new Set(await of(servers.both[1]))];
-        expect([...a.symmetricDifference(b)].filter((line) => !isAcceptedInSchema(line))).toEqual([]);
+        expect([...a.symmetricDifference(b)]).toEqual([]);
       });
     }
+  });
+
+  test("have the same FlowSchemas and priority levels", async () => {
+    for (const plural of ["flowschemas", "prioritylevelconfigurations"])
+      await eventually(async () => {
+        const [a, b] = await Promise.all(servers.both.map((client) => builtInFlowControl(client, plural)));
+        expect(a).toEqual(b!);
+      });
   });
 
   // The contract has rules and kinds that came with 1.34.

@@ -54,6 +54,18 @@ export const combinations: readonly Script[] = [
   create("batch/v1/Job", { "spec.podFailurePolicy.rules": [], "spec.podReplacementPolicy": "TerminatingOrFailed" }),
   create("networking.k8s.io/v1/Ingress", { "spec.rules.0.host": "192.0.2.7", "spec.rules.0.http.paths.0.path": "/a//b/.." }),
   create("v1/ConfigMap", { "binaryData.a": "Yg==", "metadata.finalizers": ["orphan", "foregroundDeletion"] }),
+  script(
+    "v1/PersistentVolume",
+    0,
+    { verb: "create", edits: editsOf({ "metadata.finalizers": ["example.com/a", "example.com/a"] }) },
+    { verb: "strategic", edits: editsOf({ "metadata.finalizers": ["example.com/b"] }) },
+  ),
+  script(
+    "v1/ServiceAccount",
+    0,
+    { verb: "apply", edits: editsOf({ secrets: [{ name: "", kind: "a" }] }) },
+    { verb: "update", edits: editsOf({ automountServiceAccountToken: true }) },
+  ),
   status("v1/Service", addressAsHostname, 1),
   status("networking.k8s.io/v1/Ingress", addressAsHostname),
   status("policy/v1/PodDisruptionBudget", { conditions: [{ type: "A_b/", status: "a", reason: "-", observedGeneration: -1 }, {}, {}] }),

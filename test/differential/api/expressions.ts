@@ -34,7 +34,7 @@ const grammar = {
   timestamp:
     "timestamp('2020-02-29T23:00:00Z'); timestamp('2021-01-01T00:00:00.5Z'); timestamp($string); timestamp($int); ($timestamp + $duration)",
   ints: `[1]; [2, 1, 2]; [$int, $int]; ($ints + $ints); $ints.filter(x, x < $int); $strings.map(s, size(s));
-    $ints.transformList(i, x, i + x)`,
+    $ints.transformList(i, x, i + x); $ints.sort(); $ints.distinct(); $ints.sortBy(x, -x)`,
   strings: `['a']; ['b', 'a']; [$string, ?$optional]; $string.split($string); $string.split($string, $int); $string.findAll($regex);
     ($strings + $strings)`,
   map: "{'a': 'b'}; {'b': '', 'c': 'c'}; {$string: $string}; {?'a': $optional}; $map.transformMap(k, v, k + v)",

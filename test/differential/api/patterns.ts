@@ -19,6 +19,8 @@ export interface Circumstances {
   hasListAsString: boolean;
   /** The decoded path has a segment that is empty or only dots, or has a percent sign or a line break. */
   hasOddSegment: boolean;
+  /** The object had a finalizer twice before the request. */
+  hadRepeatedFinalizer: boolean;
   isRejected: boolean;
   /** kubun's object is as it was before the request, apart from its metadata. */
   isUnchanged: boolean;
@@ -34,6 +36,7 @@ export const circumstancesOf = (kind: string, { flags, upstream }: Versions): Ci
   hasEmpty: false,
   hasListAsString: false,
   hasOddSegment: false,
+  hadRepeatedFinalizer: false,
   isRejected: false,
   isUnchanged: false,
 });

@@ -30,6 +30,7 @@ class Run {
   #current: JsonObject | undefined;
   /** Of the last response that had the object. */
   content: object | undefined;
+  hasRepeatedFinalizer = false;
   /** The resourceVersion of each creation, by UID. */
   readonly #created = new Map<string, number>();
 
@@ -52,7 +53,11 @@ class Run {
 
   #remember({ verb, subresource = "" }: Step, body: JsonObject): void {
     this.#current = verb === "delete" || subresources[subresource]!.body ? undefined : body;
-    if (this.#current) this.content = contentOf(this.#current);
+    if (this.#current) {
+      const { finalizers = [] } = (this.#current.metadata ?? {}) as { finalizers?: string[] };
+      this.content = contentOf(this.#current);
+      this.hasRepeatedFinalizer = new Set(finalizers).size < finalizers.length;
+    }
     const { uid, resourceVersion } = (this.#current?.metadata ?? {}) as Record<string, string>;
     if (uid && !this.#created.has(uid)) this.#created.set(uid, Number(resourceVersion));
   }
@@ -119,14 +124,23 @@ export class Player {
     const watching = circumstancesOf(kind, this.#servers.versions);
     try {
       for (const [i, step] of script.steps.entries()) {
-        const before = runs[0]!.content;
+        const { content: before, hasRepeatedFinalizer: hadRepeatedFinalizer } = runs[0]!;
         const [ours, upstream] = await Promise.all(runs.map((run) => run.send(step)));
         const differences = [...differencesOf(ours!, upstream!, hasStatusController)];
         const { verb, subresource = "", edits } = step;
         const hasStatus = !subresource && edits.some(({ path }) => path[0] === "status");
         const hasEmpty = edits.some((edit) => /[=:](\[\]|\{\})/.test(describeEdit(edit)));
         const isUnchanged = Bun.deepEquals(before, contentOf(parseExact(ours!.text)));
-        const circumstances = { ...watching, verb, subresource, hasStatus, hasEmpty, isRejected: ours!.code >= 400, isUnchanged };
+        const circumstances = {
+          ...watching,
+          verb,
+          subresource,
+          hasStatus,
+          hasEmpty,
+          hadRepeatedFinalizer,
+          isRejected: ours!.code >= 400,
+          isUnchanged,
+        };
         const difference = differences.find((one) => !isAccepted(one, circumstances));
         if (difference) return { steps: i + 1, finding: { script: { ...script, steps: script.steps.slice(0, i + 1) }, difference } };
         if (differences.length > 0 && Math.min(ours!.code, upstream!.code) < 300) return { steps: i + 1 };

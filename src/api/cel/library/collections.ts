@@ -14,6 +14,7 @@ import {
   memberOverload,
   multiply,
   type Range,
+  SORT_BY_KEYS,
   STRING_COST_FACTOR,
   scale,
 } from "../model/functions.ts";
@@ -286,7 +287,7 @@ export const collections: Functions = {
   sort: comparable.map((t) =>
     memberOverload(`list_${t.kind}_sort`, [list(t)], list(t), (l: List) => sortBy(l, l), pairwiseCost(0, isText(t))),
   ),
-  "@sortByAssociatedKeys": comparable.map((t) =>
+  [SORT_BY_KEYS]: comparable.map((t) =>
     memberOverload(`list_${t.kind}_sortByAssociatedKeys`, [list(typeA), list(t)], list(typeA), sortBy, pairwiseCost(1, isText(t))),
   ),
   "lists.range": [

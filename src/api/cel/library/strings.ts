@@ -7,6 +7,7 @@ import {
   type Functions,
   globalOverload,
   memberOverload,
+  type Overload,
   type Range,
   STRING_COST_FACTOR,
   scale,
@@ -43,6 +44,12 @@ function lastIndexOf(text: string, part: string, from?: bigint): bigint {
   if (from !== undefined && from >= runes.length) return -1n;
   const at = text.lastIndexOf(part, from === undefined ? undefined : unitsBefore(runes, Number(from)));
   return at < 0 ? -1n : BigInt([...text.slice(0, at)].length);
+}
+
+/** An overload of lastIndexOf() as 1.33 has it, which starts at the last character even if there is none. */
+export function failingOnEmptyString(overload: Overload): Overload {
+  if (overload.id !== "string_last_index_of_string") return overload;
+  return { ...overload, call: (text, part) => lastIndexOf(text as string, part as string, text === "" && part !== "" ? -1n : undefined) };
 }
 
 function substring(text: string, start: bigint, end?: bigint): string {

@@ -79,6 +79,9 @@ export interface Overload {
   readonly cost: Cost;
 }
 
+/** The function that the macro sortBy() expands to. */
+export const SORT_BY_KEYS = "@sortByAssociatedKeys";
+
 /** Overloads by the function's name. */
 export type Functions = Readonly<Record<string, readonly Overload[]>>;
 

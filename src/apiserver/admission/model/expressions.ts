@@ -22,6 +22,7 @@ import type * as admission from "../../../api/gen/admission/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { aggregateMessages } from "../../../api/status.ts";
 import type { Errors } from "../../../api/validation/errors.ts";
+import type { KubernetesVersion } from "../../../api/version.ts";
 import type { Attributes, UserInfo } from "../../model/request.ts";
 import { authorizerFunctions, authorizerTypes, authorizerValue, requestResource } from "./authorizer.ts";
 
@@ -120,6 +121,8 @@ export interface CompileOptions {
   readonly isNew?: boolean;
   /** The feature gates that apply to a new expression. */
   readonly gates?: FeatureGates;
+  /** The version whose results the functions give. */
+  readonly version?: KubernetesVersion;
 }
 
 export interface Expression {
@@ -144,6 +147,7 @@ export function compile(source: string, result: ResultType, scope: CompileOption
     checkResultType: (type) => resultTypeError(result, type),
     isNew: scope.isNew,
     gates: scope.gates,
+    version: scope.version ?? scope.gates?.version,
     ...(scope.hasPatchTypes && patchEnvironment),
   });
   return { source, compiled };

@@ -1,7 +1,9 @@
 // Finds the policies, bindings and parameters that apply to a request.
+
 import type { MutatingAdmissionPolicyBinding } from "../../../api/gen/admissionregistration/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { StatusError } from "../../../api/status.ts";
+import type { KubernetesVersion } from "../../../api/version.ts";
 import type { AdmissionRequest, Resource } from "../../registry/registry.ts";
 import type { AdmissionSource } from "../model/admission.ts";
 import { matchCriteriaOf, matchRequest } from "../model/matching.ts";
@@ -30,11 +32,11 @@ export interface PolicySet {
 }
 
 /** Policies with their bindings, ordered by set and then by name. Unbound policies are omitted. */
-export const withBindings = <B extends Binding>(sets: readonly PolicySet[]): [Policy, B[]][] =>
+export const withBindings = <B extends Binding>(sets: readonly PolicySet[], version: KubernetesVersion): [Policy, B[]][] =>
   sets.flatMap(({ policies, bindings }) =>
     policies.toSorted(byName).flatMap((object): [Policy, B[]][] => {
       const policyBindings = (bindings as readonly B[]).filter(({ spec }) => spec.policyName === object.metadata.name).sort(byName);
-      return policyBindings.length > 0 ? [[policyOf(object as PolicyObject), policyBindings]] : [];
+      return policyBindings.length > 0 ? [[policyOf(object as PolicyObject, version), policyBindings]] : [];
     }),
   );
 

@@ -34,7 +34,7 @@ function denialError({ kind, object }: AdmissionRequest, message: string, reason
 /** Throws the first denial after evaluating all policies, since later ones may add warnings. */
 export async function evaluate(request: AdmissionRequest, sets: readonly PolicySet[], source: AdmissionSource): Promise<void> {
   const denied: StatusError[] = [];
-  for (const [policy, bindings] of withBindings<ValidatingAdmissionPolicyBinding>(sets))
+  for (const [policy, bindings] of withBindings<ValidatingAdmissionPolicyBinding>(sets, source.gates.version))
     denied.push(...(await denialsOf(policy, bindings, request, source)));
   if (denied[0]) throw denied[0];
 }

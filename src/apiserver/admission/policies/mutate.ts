@@ -49,7 +49,7 @@ export async function mutate(request: AdmissionRequest, sets: readonly PolicySet
   const failures: Failure[] = [];
   // Policies are matched against the object before any mutation.
   const invocations: Invocation[] = [];
-  for (const [policy, bindings] of withBindings<MutatingAdmissionPolicyBinding>(sets)) {
+  for (const [policy, bindings] of withBindings<MutatingAdmissionPolicyBinding>(sets, source.gates.version)) {
     const found = await matchPolicy(policy, bindings, request, source, (why, binding) => failures.push(failure(policy, binding, why)));
     for (const pair of found?.bindingParams ?? []) invocations.push({ ...pair, policy, matchedResource: found!.matchedResource });
   }

@@ -1,4 +1,5 @@
 // Compiles and caches an admission policy's CEL expressions, and evaluates its spec.variables.
+
 import { CelError, CostExceeded, type types, type Value, type Variables } from "../../../api/cel/mod.ts";
 import { dynType } from "../../../api/cel/model/types.ts";
 import type { MapValue } from "../../../api/cel/model/values.ts";
@@ -9,6 +10,7 @@ import type {
   Validation,
 } from "../../../api/gen/admissionregistration/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
+import type { KubernetesVersion } from "../../../api/version.ts";
 import { type CompileOptions, type CostBudget, compile, type Expression } from "../model/expressions.ts";
 import { type MatchCriteria, matchCriteriaOf } from "../model/matching.ts";
 
@@ -29,10 +31,10 @@ export interface Policy {
 
 const compiledPolicies = new WeakMap<PolicyObject, Policy>();
 
-export function policyOf(policy: PolicyObject): Policy {
+export function policyOf(policy: PolicyObject, version: KubernetesVersion): Policy {
   let found = compiledPolicies.get(policy);
   if (!found) {
-    found = compilePolicy(policy);
+    found = compilePolicy(policy, version);
     compiledPolicies.set(policy, found);
   }
   return found;
@@ -41,7 +43,7 @@ export function policyOf(policy: PolicyObject): Policy {
 /** Compiles a policy's spec.variables in order. Each variable can refer only to the variables declared before it. */
 export function compileVariables(
   spec: PolicySpec,
-  baseScope: Pick<CompileOptions, "object" | "params" | "gates" | "isNew"> = {},
+  baseScope: Pick<CompileOptions, "object" | "params" | "gates" | "isNew" | "version"> = {},
 ): {
   scope: CompileOptions;
   variables: readonly Expression[];
@@ -57,14 +59,14 @@ export function compileVariables(
   return { scope: { hasParams, ...baseScope, ...(fields.size > 0 && { variableTypes: fields }) }, variables };
 }
 
-function compilePolicy(policy: PolicyObject): Policy {
+function compilePolicy(policy: PolicyObject, version: KubernetesVersion): Policy {
   const { spec, metadata } = policy;
-  const { scope, variables } = compileVariables(spec);
+  const { scope, variables } = compileVariables(spec, { version });
   return {
     name: metadata.name ?? "",
     spec,
     criteria: matchCriteriaOf(spec.matchConstraints ?? {}, spec.matchConstraints?.resourceRules ?? []),
-    conditions: (spec.matchConditions ?? []).map(({ expression }) => compile(expression, "bool", { hasParams: scope.hasParams })),
+    conditions: (spec.matchConditions ?? []).map(({ expression }) => compile(expression, "bool", { hasParams: scope.hasParams, version })),
     variables: new Map(variables.map((variable, i) => [spec.variables![i]!.name, variable])),
     annotations: (spec.auditAnnotations ?? []).map(({ key, valueExpression }) => ({
       key,

@@ -1,8 +1,10 @@
 // Compiles webhook configurations, and matches them against requests (k8s.io/apiserver/pkg/admission/plugin/webhook/generic).
+
 import type * as admission from "../../../api/gen/admission/v1.ts";
 import type { MutatingWebhook, MutatingWebhookConfiguration, ValidatingWebhook } from "../../../api/gen/admissionregistration/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { forbidden } from "../../../api/status.ts";
+import type { KubernetesVersion } from "../../../api/version.ts";
 import type { AdmissionRequest, Resource } from "../../registry/registry.ts";
 import type { AdmissionSource } from "../model/admission.ts";
 import { AuthorizationCache } from "../model/decisions.ts";
@@ -19,16 +21,17 @@ export interface Hook {
 
 const hookCache = new WeakMap<KubeObject, readonly Hook[]>();
 
-export const hooksOf = (configurations: readonly KubeObject[]): Hook[] => configurations.flatMap(compileHooks);
+export const hooksOf = (configurations: readonly KubeObject[], version: KubernetesVersion): Hook[] =>
+  configurations.flatMap((configuration) => compileHooks(configuration, version));
 
-function compileHooks(configuration: KubeObject): readonly Hook[] {
+function compileHooks(configuration: KubeObject, version: KubernetesVersion): readonly Hook[] {
   let hooks = hookCache.get(configuration);
   if (!hooks) {
     hooks = ((configuration as MutatingWebhookConfiguration).webhooks ?? []).map((webhook) => ({
       configuration: configuration.metadata.name ?? "",
       webhook,
       criteria: matchCriteriaOf(webhook, webhook.rules ?? []),
-      conditions: (webhook.matchConditions ?? []).map(({ expression }) => compile(expression, "bool")),
+      conditions: (webhook.matchConditions ?? []).map(({ expression }) => compile(expression, "bool", { version })),
     }));
     hookCache.set(configuration, hooks);
   }

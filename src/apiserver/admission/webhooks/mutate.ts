@@ -26,7 +26,7 @@ export async function mutate(
   previousRound?.requireReinvocationIfChanged(request.object);
   reinvocationContexts.set(request, reinvocation);
   let needsReinvocation = false;
-  for (const [i, hook] of hooksOf(configurations).entries()) {
+  for (const [i, hook] of hooksOf(configurations, source.gates.version).entries()) {
     if (previousRound && !reinvocation.shouldReinvoke(hook)) continue;
     const invocation = await invocationOf(hook, request, source, true);
     if (!invocation) continue;

@@ -7,7 +7,7 @@ import { hooksOf, type Invocation, invocationOf } from "./hooks.ts";
 
 export async function validate(request: AdmissionRequest, configurations: readonly KubeObject[], source: AdmissionSource): Promise<void> {
   const invocations: Invocation[] = [];
-  for (const hook of hooksOf(configurations)) {
+  for (const hook of hooksOf(configurations, source.gates.version)) {
     const invocation = await invocationOf(hook, request, source, false);
     if (invocation) invocations.push(invocation);
   }

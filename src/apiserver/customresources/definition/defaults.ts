@@ -66,7 +66,7 @@ function checkValue(value: Json, schema: JSONSchemaProps, errors: Errors, at: st
   // In schema errors, upstream puts a dot even before a list index: "default.[0]".
   const indexSeparator = hasValidMetadata && valueErrors.list.length > 0 ? "." : "";
   if (valueErrors.list.length === 0) {
-    const rules = compileRules(schema, isResource, isNew);
+    const rules = compileRules(schema, isResource, { isNew, version: errors.gates.version });
     const asUpdate = checkRules(value, rules, value, errors.gates).errors;
     valueErrors.list.push(...(asUpdate.length > 0 ? asUpdate : checkRules(value, rules).errors));
   }

@@ -148,7 +148,7 @@ export class CelSchemaContext {
     lenient: boolean,
   ): void {
     const variables = { self: type, oldSelf: rule.optionalOldSelf ? types.optional(type) : type };
-    const environment = lenient ? { variables } : { variables, isNew: true, gates: this.#gates };
+    const environment = lenient ? { variables } : { variables, isNew: true, gates: this.#gates, version: this.#gates.version };
     const compiled = compileExpression(rule.rule, { ...environment, checkResultType: checkRuleType });
     const charge = (name: string, what: string, cost: number) => {
       if (!lenient && cost > RULE_LIMIT) errors.forbidden(`${at}.${name}`, costExceededMessage(`estimated ${what} cost`, cost, RULE_LIMIT));

@@ -78,7 +78,7 @@ function kindOf(
     scale: subresources.scale,
     /** The CEL rules are compiled on the first write, because a cluster has many CRDs and uses few at a time. */
     get rules() {
-      rules ??= { compiled: compileRules(schema, true) };
+      rules ??= { compiled: compileRules(schema, true, { version: host.gates.version }) };
       return rules.compiled;
     },
   };

@@ -6,6 +6,7 @@ import {
   CostExceeded,
   CostTracker,
   compileExpression,
+  type Environment,
   fromJson,
   fromUntypedJson,
   Optional,
@@ -45,22 +46,21 @@ export interface CelRuleTree {
   readonly isRoot: boolean;
 }
 
-/**
- * Compiles the rules of a schema and its descendants. Returns undefined if there are none.
- * @param isNew whether the rules are not stored yet, so that an invalid constant is a compile error
- */
-export function compileRules(schema: JSONSchemaProps | undefined, isRoot = false, isNew = false): CelRuleTree | undefined {
+type RuleOptions = Pick<Environment, "isNew" | "version">;
+
+/** Compiles the rules of a schema and its descendants. Returns undefined if there are none. */
+export function compileRules(schema: JSONSchemaProps | undefined, isRoot = false, options: RuleOptions = {}): CelRuleTree | undefined {
   if (!schema) return undefined;
   const rules = (schema["x-kubernetes-validations"] ?? []).filter(({ rule }) => rule.trim() !== "");
   const type = rules.length > 0 ? typeOfSchema(schema as Schema, isRoot || schema["x-kubernetes-embedded-resource"] === true) : undefined;
-  const nodeRules = type ? rules.map((rule) => compileRule(rule, type, isNew)) : [];
+  const nodeRules = type ? rules.map((rule) => compileRule(rule, type, options)) : [];
   const properties = new Map<string, CelRuleTree>();
   for (const [name, property] of Object.entries(schema.properties ?? {})) {
-    const child = compileRules(property, false, isNew);
+    const child = compileRules(property, false, options);
     if (child) properties.set(name, child);
   }
-  const items = compileRules(itemsOf(schema), false, isNew);
-  const values = typeof schema.additionalProperties === "object" ? compileRules(schema.additionalProperties, false, isNew) : undefined;
+  const items = compileRules(itemsOf(schema), false, options);
+  const values = typeof schema.additionalProperties === "object" ? compileRules(schema.additionalProperties, false, options) : undefined;
   if (nodeRules.length === 0 && properties.size === 0 && !items && !values) return undefined;
   return { schema, nodeRules, properties, isRoot, ...(items && { items }), ...(values && { values }) };
 }
@@ -68,11 +68,11 @@ export function compileRules(schema: JSONSchemaProps | undefined, isRoot = false
 export const checkRuleType = ({ kind }: types.Type): string | undefined =>
   kind === "bool" ? undefined : "cel expression must evaluate to a bool";
 
-function compileRule(rule: ValidationRule, self: types.Type, isNew: boolean): Rule {
+function compileRule(rule: ValidationRule, self: types.Type, options: RuleOptions): Rule {
   const variables = { self, oldSelf: rule.optionalOldSelf ? types.optional(self) : self };
   const started = performance.now();
-  const compiled = compileExpression(rule.rule, { variables, isNew, checkResultType: checkRuleType });
-  const message = rule.messageExpression ? compileExpression(rule.messageExpression, { variables, isNew }) : undefined;
+  const compiled = compileExpression(rule.rule, { ...options, variables, checkResultType: checkRuleType });
+  const message = rule.messageExpression ? compileExpression(rule.messageExpression, { ...options, variables }) : undefined;
   celMetrics.compilation.observe(secondsSince(started));
   return { rule, compiled, ...(message && !("error" in message) && { message }) };
 }
