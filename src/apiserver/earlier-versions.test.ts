@@ -124,6 +124,40 @@ test.each<[text: string, versions: string, path: string, body: object]>([
     SETS,
     workload(pod(), { volumeClaimTemplates: [{ metadata: { name: "a" }, spec: { ...storage, volumeAttributesClassName: "a" } }] }),
   ],
+  [
+    '"currentVolumeAttributesClassName":"a","modifyVolumeStatus"',
+    "1.33 1.34 1.35",
+    SETS,
+    workload(pod(), {
+      volumeClaimTemplates: [
+        {
+          metadata: { name: "a" },
+          spec: storage,
+          status: { currentVolumeAttributesClassName: "a", modifyVolumeStatus: { status: "Pending" } },
+        },
+      ],
+    }),
+  ],
+  [
+    '"volumeAttributesClassName":"b"',
+    "1.33 1.34 1.35",
+    "/apis/storage.k8s.io/v1/volumeattachments",
+    {
+      spec: {
+        attacher: "a",
+        nodeName: "n",
+        source: {
+          inlineVolumeSpec: { accessModes: ["ReadWriteOnce"], csi: { driver: "a", volumeHandle: "a" }, volumeAttributesClassName: "b" },
+        },
+      },
+    },
+  ],
+  [
+    "volumeAttributesClassName: Invalid",
+    "1.34 1.35",
+    PODS,
+    pod({}, { volumes: [{ name: "a", ephemeral: { volumeClaimTemplate: { spec: { ...storage, volumeAttributesClassName: "/" } } } }] }),
+  ],
   ["cannot be empty", "1.33", PODS, pod({}, { os: {} })],
   ["is '_?[a-z0-9]", "1.34 1.35", PODS, pod({}, { dnsConfig: { searches: ["*"] } })],
   ["kind is required", "1.33", "/apis/networking.k8s.io/v1/ingressclasses", { spec: { parameters: {} } }],

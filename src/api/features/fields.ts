@@ -49,6 +49,9 @@ const parents: Readonly<Record<string, "always" | "empty">> = {
 const onlyIn: Readonly<Record<string, string>> = {
   "TypedObjectReference.namespace": "k8s.io.api.core.v1.PersistentVolumeClaim",
   "PersistentVolumeClaimSpec.volumeAttributesClassName": "k8s.io.api.core.v1.PersistentVolumeClaim",
+  "PersistentVolumeClaimStatus.currentVolumeAttributesClassName": "k8s.io.api.core.v1.PersistentVolumeClaim",
+  "PersistentVolumeClaimStatus.modifyVolumeStatus": "k8s.io.api.core.v1.PersistentVolumeClaim",
+  "PersistentVolumeSpec.volumeAttributesClassName": "k8s.io.api.core.v1.PersistentVolume",
 };
 
 /** Returns a field's name with its message's name as a prefix, such as "ContainerStatus.stopSignal". */

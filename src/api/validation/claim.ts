@@ -47,8 +47,13 @@ export function validatePersistentVolumeClaimSpec(
   const storage = spec.resources?.requests?.storage;
   if (storage === undefined) errors.required(`${field}.resources[storage]`);
   else validatePositiveQuantity(storage, `${field}.resources[storage]`, errors);
-  for (const key of ["storageClassName", "volumeAttributesClassName"] as const)
+  const checkClassName = (key: "storageClassName" | "volumeAttributesClassName"): void => {
     if (spec[key]) errors.invalidEach(`${field}.${key}`, spec[key], dns1123Subdomain(spec[key]));
+  };
+  checkClassName("storageClassName");
+  // A template keeps this field while its gate is off.
+  if (errors.gates.enabled("VolumeAttributesClass") || old?.volumeAttributesClassName !== undefined)
+    checkClassName("volumeAttributesClassName");
   const { dataSource, dataSourceRef } = spec;
   // Older Kubernetes versions did not validate apiGroup, so skip the check if the stored PVC already has an apiGroup.
   const checksGroup = typeof (old?.dataSource?.apiGroup ?? old?.dataSourceRef?.apiGroup) !== "string";

@@ -30,6 +30,7 @@ const pods: readonly Fields[] = [
   volume({ fc: { targetWWNs: ["a"], wwids: ["a"] } }),
   volume({ flocker: { datasetName: "a", datasetUUID: "a" } }),
   volume({ configMap: { name: "a", items: [{ key: "a", path: "..a" }] } }),
+  volume({ ephemeral: { volumeClaimTemplate: { spec: { volumeAttributesClassName: "/" } } } }),
   mount({ subPath: "a", subPathExpr: "a" }),
   mount({ recursiveReadOnly: "Enabled", mountPropagation: "Bidirectional" }),
   { ...mount({}), [`${CONTAINER}.volumeDevices`]: [device, device] },
