@@ -313,6 +313,7 @@ test("a pod gets the labels of its Binding and its node's topology from 1.35", a
 test.each([
   ["controller.kubernetes.io/pod-deletion-cost", "a", "1.33 1.34"],
   ["container.apparmor.security.beta.kubernetes.io/c", "unconfined", ""],
+  ["seccomp.security.alpha.kubernetes.io/pod", "b", ""],
 ])("a Binding with the annotation %s=%s is accepted in '%s'", async (key, value, expected) => {
   const bind = async (s: TestApiServer) => {
     await s.call("POST", PODS, { metadata: { name: value }, ...pod() });

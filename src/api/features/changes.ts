@@ -40,7 +40,7 @@ export const versionChanges = {
     DeviceRequestFieldsDropped:
       "A claim's tolerations and distinctAttribute are dropped while their gates are off, and allocationTimestamp is not.",
     CELLists: "New CEL expressions can call the list functions of cel-go, such as sort and distinct.",
-    BindingAnnotationValuesValidated: "The values of well-known annotations in a Binding are validated, as in a pod.",
+    BindingDeletionCostValidated: "The deletion cost annotation of a Binding is validated, as in a pod.",
   },
   "1.36": {
     NonStandardIPInvalid: "The warning for a non-standard IP address or CIDR calls it invalid.",

@@ -7,7 +7,7 @@ import { containersWithPaths, validateRelativePath } from "./paths.ts";
 
 type Annotations = Readonly<Record<string, string>> | undefined;
 
-const DELETION_COST = "controller.kubernetes.io/pod-deletion-cost";
+export const DELETION_COST = "controller.kubernetes.io/pod-deletion-cost";
 const POD_SECCOMP = "seccomp.security.alpha.kubernetes.io/pod";
 const CONTAINER_SECCOMP = "container.seccomp.security.alpha.kubernetes.io/";
 const LOCALHOST = "localhost/";

@@ -10,7 +10,7 @@ import { badRequest, conflict, invalid } from "../../api/status.ts";
 import { withEarlierWording } from "../../api/validation/earlier-wording.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import { validateAnnotations, validateLabels } from "../../api/validation/meta.ts";
-import { validatePodAnnotations, validatePodAnnotationsUpdate } from "../../api/validation/pod-annotations.ts";
+import { DELETION_COST, validatePodAnnotations, validatePodAnnotationsUpdate } from "../../api/validation/pod-annotations.ts";
 import { topologyLabels } from "../admission/topology.ts";
 import type { Subresource } from "../registry/registry.ts";
 import { failedPrecondition } from "../registry/steps.ts";
@@ -24,7 +24,8 @@ const info = kindOf({ group: "", version: "v1", kind: "Binding" })!;
 function checkPodAnnotations({ metadata, spec }: core.Pod, old: core.Pod, gates: FeatureGates): void {
   const errors = new Errors();
   validatePodAnnotationsUpdate(metadata.annotations, old.metadata.annotations, errors);
-  if (gates.has("BindingAnnotationValuesValidated")) validatePodAnnotations(metadata.annotations, spec, "metadata.annotations", errors);
+  const { [DELETION_COST]: _, ...others } = metadata.annotations ?? {};
+  validatePodAnnotations(gates.has("BindingDeletionCostValidated") ? metadata.annotations : others, spec, "metadata.annotations", errors);
   if (errors.list.length) throw invalid({ kind: "Binding" }, "", errors.list);
 }
 

@@ -218,13 +218,10 @@ export const apiDifferences: readonly Row<Pattern>[] = [
   },
   {
     accepts: [
-      error("Pod", /^metadata\.annotations(\[\])?$/, /^422 (Forbidden|Too long|Invalid value: .*(name|prefix))/s, /^(201|404|409)/, {
-        subresource: "binding",
-        ...until134,
-      }),
+      error("Pod", /^metadata\.annotations/, /^422 (?!.*32bit integer$)/, /^(201|404|409)/, { subresource: "binding", ...until134 }),
     ],
-    difference: "Before 1.35 too, a Binding cannot have an invalid annotation key, or change a pod's AppArmor or mirror annotation.",
-    reason: "Upstream stores such a key, and then rejects every status of the pod. The other two would bypass admission.",
+    difference: "Before 1.35 too, a Binding's annotations are validated as a pod's, except for the deletion cost.",
+    reason: "Upstream stores an invalid one, and then rejects every update of the pod. A new AppArmor annotation would bypass admission.",
   },
   {
     accepts: [error("Service", /^($|spec|metadata)/, INVALID, /^500 .*failed to allocate requested HealthCheck/)],
