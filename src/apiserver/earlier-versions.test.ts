@@ -33,6 +33,7 @@ const JOBS = collection("jobs", "batch");
 const SERVICES = collection("services");
 const SLICES = "/apis/resource.k8s.io/v1/resourceslices";
 const CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+const WEBHOOKS = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
 const LONG = "a".repeat(64);
 
 const pod = (container: object = {}, spec: object = {}) => ({ spec: { containers: [{ name: "c", image: "i", ...container }], ...spec } });
@@ -158,6 +159,8 @@ test.each<[text: string, versions: string, path: string, body: object]>([
     PODS,
     pod({}, { volumes: [{ name: "a", ephemeral: { volumeClaimTemplate: { spec: { ...storage, volumeAttributesClassName: "/" } } } }] }),
   ],
+  ["service name is required", "1.33", WEBHOOKS, { webhooks: [{ clientConfig: { service: {} } }] }],
+  ["service namespace is required", "1.33", WEBHOOKS, { webhooks: [{ clientConfig: { service: {} } }] }],
   ["cannot be empty", "1.33", PODS, pod({}, { os: {} })],
   ["is '_?[a-z0-9]", "1.34 1.35", PODS, pod({}, { dnsConfig: { searches: ["*"] } })],
   ["kind is required", "1.33", "/apis/networking.k8s.io/v1/ingressclasses", { spec: { parameters: {} } }],

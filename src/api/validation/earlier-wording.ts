@@ -23,6 +23,8 @@ const fieldNames: readonly Rewording[] = [
   [/ status\.uncountedTerminatedPods$/, "must be empty for", "uncountedTerminatedPods needs to be empty for"],
   [/^Ingress(Class)? .*(resource|parameters)\.kind$/, /^Required value$/, "$&: kind is required"],
   [/^Ingress(Class)? .*(resource|parameters)\.name$/, /^Required value$/, "$&: name is required"],
+  [/lientConfig\.service\.name$/, /^Required value$/, "$&: service name is required"],
+  [/lientConfig\.service\.namespace$/, /^Required value$/, "$&: service namespace is required"],
   [/spec\.os\.name$/, /^Required value$/, "$&: cannot be empty"],
   [/variables\[\d+\]\.name$/, "must be a valid CEL identifier", "name is not a valid CEL identifier"],
   [/dnsConfig\.searches/, /_\?(\[a-z0-9\]\(\[-)_/g, "$1"],
