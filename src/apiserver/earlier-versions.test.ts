@@ -1,6 +1,9 @@
 // What changed from 1.33 to 1.34 and 1.35. The outcomes of the first two are those of kube-apiserver 1.33.4 and 1.34.3.
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { FeatureGates } from "../api/features/gates.ts";
+import { certificateSigningRequest } from "../api/kinds/certificates/certificate-signing-request.ts";
+import { Errors } from "../api/validation/errors.ts";
 import { MemoryStore } from "../store/memory.ts";
 import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
 import { until } from "../testing/until.ts";
@@ -490,6 +493,17 @@ test.each([
     send(s, { method: "PUT", path: `${SETS}/absent${subresource}`, body: { metadata: { name: "absent", uid }, ...body } });
   expect(await where("UID in precondition: u, UID in object meta: ", put("u"))).toBe("1.33");
   expect(await where('"code":404', put())).toBe("1.33 1.34 1.35");
+});
+
+test("the error for a CSR that is approved and denied names the second condition in 1.33", () => {
+  const conditions = ["Approved", "Denied"].map((type) => ({ type, status: "True" }));
+  const csr = { metadata: {}, spec: { request: "", signerName: "a.b/c" }, status: { conditions } };
+  const fieldIn = (version: (typeof versions)[number]) => {
+    const errors = new Errors(new FeatureGates({}, version));
+    certificateSigningRequest.validate!(csr, errors, { ...csr, status: {} }, "approval");
+    return errors.list.find(({ message }) => message.includes("mutually exclusive"))?.field;
+  };
+  expect(versions.map(fieldIn)).toEqual(["status.conditions[1].type", "status.conditions", "status.conditions"]);
 });
 
 test("the error for 2^63 has all of its digits", async () => {

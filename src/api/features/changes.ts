@@ -23,6 +23,7 @@ export const versionChanges = {
     ReadWriteOncePodReason: "The scheduler's reason for a ReadWriteOncePod claim in use is reworded.",
     NoWorkloadLeaderElection: "The FlowSchemas for leader election with Endpoints and ConfigMaps are deleted.",
     NotFoundBeforePrecondition: "An update of a missing object gets 404 even if it has a UID, not 409.",
+    CSRDecisionErrorPath: "The error for a CSR that is both approved and denied is at the list of conditions.",
   },
   "1.35": {
     GateDependencies: "A feature gate cannot be on while one that it depends on is off.",

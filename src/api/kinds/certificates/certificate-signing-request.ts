@@ -72,7 +72,11 @@ function validateConditions(list: readonly Condition[], errors: Errors): void {
     if (seen.has(c.type)) errors.duplicate(`${at}.type`, c.type);
     seen.add(c.type);
     if (decisions.includes(c.type) && decisions.every((d) => seen.has(d)))
-      errors.invalid("status.conditions", c.type, "Approved and Denied conditions are mutually exclusive");
+      errors.invalid(
+        errors.gates.has("CSRDecisionErrorPath") ? "status.conditions" : `${at}.type`,
+        c.type,
+        "Approved and Denied conditions are mutually exclusive",
+      );
   });
 }
 
