@@ -31,6 +31,12 @@ describe.skipIf(lacks(...containers, "slirp4netns", "kubectl"))("a cluster with 
     await sh("kubun up --detach --port 443");
   });
 
+  test("does not upgrade if the new port is in use on the machine", async () => {
+    await sh("busybox httpd -p 127.0.0.1:7443");
+    expect(await sh("! kubun up --detach --port 7443 --kubernetes-version 1.36 2>&1")).toContain("7443 is in use by another process");
+    expect(JSON.parse(await sh("kubectl get --raw /version"))).toMatchObject({ minor: "35" });
+  });
+
   test("reports that the holder of its namespaces was killed, and `up` repairs it", async () => {
     await sh(`kill -9 ${JSON.parse(await sh("cat .kubun/cluster.json")).namespaces.holder.pid}`);
     await eventually(async () => expect(await sh("! kubun status -o json")).toContain("NamespacesLost"));

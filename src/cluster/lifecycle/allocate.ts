@@ -88,6 +88,11 @@ function allocatePort(
   return choosePort(spec.port, isFixed, portHolder(stored?.id, spec.runtime !== "none", isFixed, reserved));
 }
 
+/** Throws if the request moves the API server to a port that is in use. */
+export function checkPortChange(dir: DataDir, stored: ClusterFile, spec: ResolvedSpec, request: SpecValues): void {
+  if (spec.port !== apiServerPortOf(stored)) allocatePort(dir, stored, spec, request, []);
+}
+
 /**
  * Returns the spec with any default CIDR or port that is in use replaced by a free value, plus notes for the user. Has no side effects.
  *

@@ -27,7 +27,7 @@ import {
   stopNamespacedCluster,
 } from "../rootless/namespaces.ts";
 import { pathsOf } from "../spec/files.ts";
-import { reserveCidrsAndPort } from "./allocate.ts";
+import { checkPortChange, reserveCidrsAndPort } from "./allocate.ts";
 import type { LaunchOptions } from "./launch-options.ts";
 import { upCommand } from "./launch-options.ts";
 
@@ -114,6 +114,8 @@ export async function upInNamespaces(dir: DataDir, spec: ResolvedSpec, request: 
   if (isRoot()) installPackages([...packagesByRuntime[spec.runtime === "containerd" ? "containerd" : "embedded"], ...isolationPackages]);
   else checkRootless(spec, stored);
   const needsNewNamespaces = !stored || !canUseNamespaces(stored);
+  // Inside the namespaces, a busy port of the machine would show only after the control plane has started, and perhaps upgraded.
+  if (!needsNewNamespaces) checkPortChange(dir, stored, spec, request);
   using locks = new DisposableStack();
   if (needsNewNamespaces && stored) locks.use(lockCreation(dir));
   const innerRequest = needsNewNamespaces
