@@ -51,6 +51,10 @@ export const controllerDifferences: readonly Row<Pattern>[] = [
     reason: "Upstream reacts to a pod's readiness and not to its phase, so it lists the pod until something else changes.",
   },
   {
+    difference: "A `Recreate` rollout continues when the last running old pod is deleted, even if a finished one is left.",
+    reason: "Upstream then syncs only if no pod at all is left, so the Deployment stays without pods until something else changes.",
+  },
+  {
     difference: "An EndpointSlice lists its ports in the Service's order.",
     reason: "Upstream sorts them by a hash. Readers find a port by its name.",
   },

@@ -71,6 +71,11 @@ async function settle(sides: readonly [Side, Side], scenario: Scenario, versions
       isResynced = true;
       await sides[1].resync("policy/v1/PodDisruptionBudget");
     }
+    // Nor does it resume a Recreate rollout while a finished pod is left.
+    if (!isResynced && found.some(({ path }) => path === "ReplicaSet.spec.replicas") && sides[1].recreatesBesideFinishedPod) {
+      isResynced = true;
+      await sides[1].resync("apps/v1/Deployment");
+    }
     // Upstream leaves a pod in the endpoints if it ends without a change of its readiness.
     if (sides[1].hasUnreadyPodEnded && found.every(({ path }) => /^Endpoint(s|Slice)\b/.test(path))) {
       sides[1].hasUnreadyPodEnded = false;

@@ -126,6 +126,11 @@ export class Side {
     return this.#beforeNodeChange.includes(JSON.stringify(value));
   }
 
+  get recreatesBesideFinishedPod(): boolean {
+    const isRecreated = ({ kind, spec }: appsV1.Deployment): boolean => kind === "Deployment" && spec.strategy?.type === "Recreate";
+    return this.#pods().some(isTerminal) && this.#objects.values().some((object) => isRecreated(object as appsV1.Deployment));
+  }
+
   /** On a busy machine, a pod of low priority can wait long behind those of other scenarios. */
   get awaitsScheduler(): boolean {
     // Without a nomination, only its PVC shows that a pod has a node and waits for a volume.
