@@ -77,7 +77,7 @@ const agents: Readonly<Record<string, Agent & { output: string }>> = {
     spec: { hostPID: true, hostIPC: true, hostNetwork: true },
     script: `nsenter -t 1 -m -u -i -n -p -- sh -ec '
       hostname; touch /etc/agent-was-here; setsid sleep 98765 >/dev/null 2>&1 &
-      grep -lE "slirp4netn[s]|detached-chil[d]" /proc/[0-9]*/cmdline || echo no process of the machine'`,
+      grep -slE "slirp4netn[s]|detached-chil[d]" /proc/[0-9]*/cmdline || echo no process of the machine'`,
     output: `${NODE}\nno process of the machine`,
   },
   // A CSI driver's mounts have to reach the kubelet, and it has to see those of the kubelet.
