@@ -72,7 +72,7 @@ async function settle(sides: readonly [Side, Side], scenario: Scenario, versions
       await sides[1].resync("policy/v1/PodDisruptionBudget");
     }
     // Nor does it resume a Recreate rollout while a finished pod is left.
-    if (!isResynced && found.some(({ path }) => path === "ReplicaSet.spec.replicas") && sides[1].recreatesBesideFinishedPod) {
+    if (!isResynced && found.some(({ path }) => path.startsWith("ReplicaSet")) && sides[1].recreatesBesideFinishedPod) {
       isResynced = true;
       await sides[1].resync("apps/v1/Deployment");
     }
