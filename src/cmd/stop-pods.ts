@@ -20,7 +20,7 @@ export default command({
     const cluster = dir.readActive();
     if (!cluster) throw new UsageError(`no cluster in ${dir.path}`);
     // Anywhere else, the runtime would take the node's PIDs and paths for those of the machine.
-    if (machineRoot() === "") throw new UsageError("this command runs only in a node: use 'kubun down'");
+    if (machineRoot() === "") throw new UsageError("this command runs only in a node, where down starts it");
     await stopNodePods(nodeHome(dir, cluster, index), cluster, seconds < 0 ? {} : { gracePeriod: seconds });
   },
 });
