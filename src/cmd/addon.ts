@@ -26,7 +26,6 @@ export default subprocessCommand({
   summary: "Runs an add-on of a cluster, such as DNS (used by up)",
   argument: { usage: "NAME", example: "dns" },
   index: [0, "index of the process; always 0", [0, 0]],
-  preload: load,
   async start({ cluster: { runDir }, args }) {
     const program = await load(args);
     const name = args[0]!;

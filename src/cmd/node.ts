@@ -58,13 +58,6 @@ export default subprocessCommand({
   name: "node",
   summary: "Runs one node of a cluster (used by up)",
   index: [1, "index of the node; 0 is the first node", [0, 99]],
-  preload: () =>
-    Promise.all([
-      import("../kubelet/mod.ts"),
-      import("../calico/felix/mod.ts"),
-      import("../runtime/mod.ts"),
-      import("../provisioner/mod.ts"),
-    ]),
   async start(context) {
     const { dir, cluster, index } = context;
     const file = JSON.parse(read(nodeFile(cluster, index))) as NodeProcessFile;

@@ -9,7 +9,6 @@ import { DetachedProgress } from "../cluster/progress/progress.ts";
 import type { ComponentStatus } from "../platform/component.ts";
 import { logInSystemTimeZone } from "../platform/linux/time-zone.ts";
 import { onWarningOrError, setVerbosity } from "../platform/log.ts";
-import { waitForRelease } from "../platform/preloaded-process.ts";
 import { deferJitUntilReady, markReady } from "../platform/runtime/jit.ts";
 import { startFetchThread } from "../platform/runtime/start-fetch.ts";
 import { command, integer, UsageError, verbosity } from "./model/flags.ts";
@@ -46,19 +45,10 @@ export interface SubprocessOptions {
   index: [defaultValue: number, help: string, range: [number, number]];
   /** The command's positional argument, if it takes one. */
   argument?: { usage: string; example: string };
-  /** Imports code that `start` will need, in a process that was spawned early. */
-  preload?(args: readonly string[]): Promise<unknown>;
   start(context: SubprocessContext): Promise<RunningSubprocess>;
 }
 
-export const subprocessCommand = ({
-  name,
-  summary,
-  index: [defaultIndex, indexHelp, range],
-  argument,
-  preload,
-  start,
-}: SubprocessOptions) =>
+export const subprocessCommand = ({ name, summary, index: [defaultIndex, indexHelp, range], argument, start }: SubprocessOptions) =>
   command({
     name,
     summary,
@@ -79,7 +69,6 @@ export const subprocessCommand = ({
       deferJitUntilReady();
       logInSystemTimeZone();
       await startFetchThread();
-      if (!(await waitForRelease(async () => preload?.(args)))) return 0;
       // Both the terminal and `up` may send a signal, and the second must not interrupt the shutdown.
       const shutdownRequested = new Promise<void>((done) => {
         for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => done());

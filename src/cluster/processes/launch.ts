@@ -1,9 +1,9 @@
 // Spawns the processes that run parts of a cluster.
 
-import type { ChildProcess } from "node:child_process";
+// biome-ignore lint/style/noRestrictedImports: the process is long-lived
+import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync } from "node:fs";
 import { basename } from "node:path";
-import { releaseOrSpawn } from "../../platform/preloaded-process.ts";
 import { selfCommand } from "../../platform/program.ts";
 import type { DataDir } from "../model/data-dir.ts";
 
@@ -32,14 +32,14 @@ export interface LaunchOptions {
 }
 
 /** Spawns a child process. Its standard output is a pipe, and its standard error goes to the log. */
-export function launch({ dir, command, index, verbosity, commandPrefix, logFile }: LaunchOptions, spawn = releaseOrSpawn): ChildProcess {
-  const argv = [
+export function launch({ dir, command, index, verbosity, commandPrefix, logFile }: LaunchOptions): ChildProcess {
+  const [program, ...args] = [
     ...commandPrefix,
     ...selfCommand(...command.split(" "), `${DATA_DIR_FLAG_PREFIX}${dir.path}`, `--index=${index}`, `--v=${verbosity}`),
   ];
   const output = dir.openLog(basename(logFile));
   try {
-    return spawn(argv, output);
+    return spawn(program!, args, { cwd: "/", stdio: ["ignore", "pipe", output], detached: true });
   } finally {
     closeSync(output);
   }

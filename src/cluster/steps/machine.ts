@@ -1,12 +1,10 @@
 // Prepares the machine for a start: kernel, file system, links and firewall.
 
-import { existsSync } from "node:fs";
 import { bridgeName } from "../../network/bridge.ts";
 import type { FirewallReconciler } from "../../network/firewall/reconciler.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
 import { enforceLinkConfig } from "../../network/watcher.ts";
 import { backgroundComponent } from "../../platform/component.ts";
-import { discardPreloaded, spawnPreloaded } from "../../platform/preloaded-process.ts";
 import { hostCidrOf, hostNetworkOf } from "../hosts/addresses.ts";
 import { ensureHostNamespaces, hostBridge } from "../hosts/namespaces.ts";
 import { type BridgedNode, ensurePodBridge } from "../machine/bridge.ts";
@@ -16,12 +14,8 @@ import { hasOutdatedNamespaces, joinedAddress, roleOf } from "../model/cluster-f
 import { offersKindnet, podNetwork } from "../model/network-choice.ts";
 import { firstNodeIp, firstPodCidrs } from "../model/node-layout.ts";
 import { remedy } from "../model/remedy.ts";
-import { isAddonEnabled } from "../model/spec.ts";
 import { isInClusterNamespaces } from "../model/user.ts";
 import { sharedHosts } from "../node/node-hosts.ts";
-import { processDir } from "../node/process-file.ts";
-import { addonRunDir } from "../processes/addon-files.ts";
-import { type GroupCommand, launch, MAIN_LOG } from "../processes/launch.ts";
 import type { PreparedMachine } from "./prepared-machine.ts";
 import type { StartupContext } from "./start.ts";
 
@@ -42,7 +36,6 @@ export async function prepareMachine(context: StartupContext): Promise<PreparedM
   // On a joined machine, the node creates the bridge once the cluster has assigned its pod CIDR.
   if (roleOf(cluster) === "control-plane")
     return { network, nodeIp: joinedAddress(cluster), hosts: undefined, nodeHosts, firewallOpened: undefined };
-  if (network) preloadProcesses(context);
   const nodeIp = network && firstNode(cluster).address;
   // Flannel, Calico and user-installed CNI plugins need the inter-node interface at startup, even with one node.
   const needsNodeNetwork = network !== undefined && cluster.network !== undefined && !offersKindnet(cluster);
@@ -76,19 +69,4 @@ async function openFirewall(
   const problem = reconciler.notReady();
   if (problem) progress.step({ name: reconciler.name, state: "failed", note: problem, took: 0 });
   return reconciler;
-}
-
-/**
- * Spawns the processes of the first node and of DNS, so that they load their code while the control plane starts.
- * They inherit this process's cgroup, which `prepareForPods` may change.
- */
-function preloadProcesses({ dir, cluster, verbosity, group }: StartupContext): void {
-  const preload = (command: GroupCommand, runDir: string): void => {
-    // A process of an earlier start may still run, and is adopted only if there is no second one.
-    if (existsSync(runDir)) return;
-    const child = launch({ dir, command, index: 0, verbosity, commandPrefix: [], logFile: MAIN_LOG }, spawnPreloaded);
-    group.adopt(backgroundComponent(`preloaded ${command}`, async () => discardPreloaded(child)));
-  };
-  preload("node", processDir(dir, cluster, 0));
-  if (isAddonEnabled(cluster, "dns")) preload("addon dns", addonRunDir(cluster.runDir, "dns"));
 }
