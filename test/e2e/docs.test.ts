@@ -63,7 +63,8 @@ const headingOf = ({ page, line }: Block): string => `== ${page}:${line}`;
 function scriptOf(block: Block): string {
   const { text, first = "", check = "", stays } = block;
   // With jobs of their own, so that all of it ends; one that has ended by itself can't be.
-  const staying = `set -m; (set -e\n${text}) & set +m\nsleep ${STAYS}; sudo sh -c "kill -TERM -$!"; wait $! || true`;
+  const staying = `set -m; (set -e\n${text}) & set +m\nsleep ${STAYS}; sudo sh -c "kill -TERM -$!"; wait $! || true
+    while sudo sh -c "kill -0 -$!" 2>/dev/null; do sleep 0.1; done`;
   return [`echo; echo "${headingOf(block)}"`, first, stays ? staying : text, check].join("\n");
 }
 
