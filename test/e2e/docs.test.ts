@@ -105,7 +105,9 @@ test("the commands of the README and the manual give the cluster that they descr
   const last = wanted.findLast(({ page }) => page === "README.md")!;
   try {
     await follow([...wanted.filter((block) => block !== last), last], clone, machine);
-    expect(readFileSync(join(clone.dir, "said"), "utf8")).toContain("stopped; the data stays in");
+    const said = readFileSync(join(clone.dir, "said"), "utf8");
+    expect(said).toContain("Hello from hello-");
+    expect(said).toContain("stopped; the data stays in");
   } finally {
     // Without the mount, this would find a developer's own cluster of that name.
     if (existsSync(join(clone.dir, "state/clusters/dev")))
