@@ -45,7 +45,7 @@ test.skipIf(lacks("kubectl"))("a server reloads a renewed certificate once its k
   expect(await shown(s.server, s.ca)).toBe("kube-apiserver");
 
   writeFileSync(flags["tls-private-key-file"], next!.key);
-  await until("the new certificate", async () => (await shown(s.server, s.ca).catch(String)) === "next");
+  await until("the new certificate", async () => (await shown(s.server, s.ca)) === "next");
   expect(errors[0]).toBe("Error: private key does not match public key");
   Bun.gc(true);
   await client.create(at, { metadata: { name: "after" } });

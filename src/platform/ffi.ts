@@ -27,6 +27,7 @@ const signatures = {
   unshare: { args: [T.i32], returns: T.i32 },
   quotactl: { args: [T.i32, T.ptr, T.i32, T.ptr], returns: T.i32 },
   setns: { args: [T.i32, T.i32], returns: T.i32 },
+  dup: { args: [T.i32], returns: T.i32 },
   dup2: { args: [T.i32, T.i32], returns: T.i32 },
   flock: { args: [T.i32, T.i32], returns: T.i32 },
   posix_fadvise: { args: [T.i32, T.i64, T.i64, T.i32], returns: T.i32 },
@@ -158,6 +159,9 @@ export const cstring = (text: string | Uint8Array): Buffer =>
 export type Path = string | Uint8Array;
 
 const pathText = (path: Path): string => (typeof path === "string" ? path : Buffer.from(path).toString());
+
+/** Returns a second descriptor of the same open file, which the caller owns. */
+export const duplicate = (fd: number): number => checkSyscall(libc().dup(fd), "dup");
 
 const lock = { shared: 1, exclusive: 2 } as const;
 const LOCK_NB = 4;

@@ -47,6 +47,7 @@ for (const module of [fs, fs.promises] as unknown as Functions[])
 
 const linux = ffi.dlopen("libc.so.6", {
   clock_gettime: { args: ["i32", "ptr"], returns: "i32" },
+  dup: { args: ["i32"], returns: "i32" },
   dup2: { args: ["i32", "i32"], returns: "i32" },
   flock: { args: ["i32", "i32"], returns: "i32" },
   sigaction: { args: ["i32", "ptr", "ptr"], returns: "i32" },
@@ -72,6 +73,7 @@ function proc(pid: number, file: string): Buffer | undefined {
 const libSystem = {
   __error: () => ffi.ptr(errno),
   clock_gettime: (clock: number, time: Pointer) => (clock === 6 ? linux.clock_gettime(7, time) : fail(22)),
+  dup: linux.dup,
   dup2: linux.dup2,
   fcntl: (fd: number, command: number) => (command === 51 ? (record("F_FULLFSYNC", fd) ?? 0) : fail(22)),
   flock: (fd: number, operation: number) => linux.flock(fd, operation) && fail(35),

@@ -5,6 +5,7 @@ function bind() {
   const { dlopen, FFIType: T } = ffi();
   return dlopen("/usr/lib/libSystem.B.dylib", {
     clock_gettime: { args: [T.i32, T.ptr], returns: T.i32 },
+    dup: { args: [T.i32], returns: T.i32 },
     dup2: { args: [T.i32, T.i32], returns: T.i32 },
     // fcntl is variadic, and arm64 passes variadic arguments on the stack, so this binding supports only commands without an argument.
     fcntl: { args: [T.i32, T.i32], returns: T.i32 },

@@ -35,6 +35,7 @@ function withLinuxErrno(result: number): number {
 }
 
 const calls = {
+  dup: (fd: number) => withLinuxErrno(libSystem().dup(fd)),
   dup2: (from: number, to: number) => withLinuxErrno(libSystem().dup2(from, to)),
   flock: (fd: number, operation: number) => withLinuxErrno(libSystem().flock(fd, operation)),
   // The clock argument is ignored, because callers only request CLOCK_BOOTTIME.

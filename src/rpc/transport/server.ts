@@ -5,7 +5,7 @@ import { unlinkSync } from "node:fs";
 import type { SecureContext } from "node:tls";
 import type { Socket, SocketHandler } from "bun";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
-import { runtime } from "../../platform/runtime/runtime.ts";
+import { isBun, runtime } from "../../platform/runtime/runtime.ts";
 import { Http1Connection } from "../http1/connection.ts";
 import type { HeaderCasing } from "../http1/names.ts";
 import { Connection } from "../http2/connection.ts";
@@ -234,8 +234,10 @@ export async function listen(address: Address, options: ListenOptions): Promise<
   // Bun's types lack this handler, which Bun's node:tls uses to implement SNICallback.
   if (certificateFor) Object.assign(handler, { serverName: (_: unknown, name: string) => certificateFor(name)?.context });
   let { tls } = options;
-  const open = (at: Address) => {
+  const open = (at: Address | { fd: number }) => {
     const common = { socket: handler, data: undefined, ...(tls ? { tls: serverTls(tls) } : {}) };
+    // Bun's types lack `fd`, which its node:net uses too.
+    if ("fd" in at) return runtime.listen<Owner | undefined>({ ...at, ...common } as never);
     return "unix" in at
       ? runtime.listen<Owner | undefined>({ unix: at.unix, ...common })
       : runtime.listen<Owner | undefined>({ hostname: at.host, port: at.port, ...common });
@@ -256,10 +258,13 @@ export async function listen(address: Address, options: ListenOptions): Promise<
   /** Reopens the listener with new TLS options, because Bun cannot change the certificates of an open listener. */
   const reopen = (changed: Partial<TlsServerOptions>) => {
     const done = reopened.then(async () => {
+      const duplicate = isBun && !unix ? (await import("../../platform/ffi.ts")).duplicate : undefined;
       if (closing) return;
       tls &&= { ...tls, ...changed };
+      // Keep the socket open, or the kernel would reset the connections that wait to be accepted, and refuse new ones.
+      const at = duplicate ? { fd: duplicate((listener as unknown as { fd: number }).fd) } : bound;
       listener.stop(false);
-      listener = await open(bound);
+      listener = await open(at);
       if (closing) listener.stop(false);
     });
     reopened = done.catch(() => undefined);
