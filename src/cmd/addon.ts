@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { addonRunDir, addonSettingsFile } from "../cluster/processes/addon-files.ts";
 import { componentStatuses, serveStatusSocket } from "../cluster/processes/status-socket.ts";
 import type { Component } from "../platform/component.ts";
+import { skipDefaultCAs } from "../platform/runtime/default-cas.ts";
 import { UsageError } from "./model/flags.ts";
 import { subprocessCommand } from "./subprocess.ts";
 
@@ -27,6 +28,7 @@ export default subprocessCommand({
   argument: { usage: "NAME", example: "dns" },
   index: [0, "index of the process; always 0", [0, 0]],
   async start({ cluster: { runDir }, args }) {
+    skipDefaultCAs();
     const program = await load(args);
     const name = args[0]!;
     const settings = JSON.parse(readFileSync(addonSettingsFile(runDir, name), "utf8"));

@@ -15,6 +15,7 @@ import { type NodeProcessFile, nodeFile, processDir } from "../cluster/node/proc
 import { restartRequested } from "../cluster/processes/restart.ts";
 import { componentStatuses, serveStatusSocket } from "../cluster/processes/status-socket.ts";
 import { currentSettings } from "../cluster/tokens/published.ts";
+import { skipDefaultCAs } from "../platform/runtime/default-cas.ts";
 import { type SubprocessContext, subprocessCommand } from "./subprocess.ts";
 
 const read = (file: string): string => readFileSync(file, "utf8");
@@ -59,6 +60,7 @@ export default subprocessCommand({
   summary: "Runs one node of a cluster (used by up)",
   index: [1, "index of the node; 0 is the first node", [0, 99]],
   async start(context) {
+    skipDefaultCAs();
     const { dir, cluster, index } = context;
     const file = JSON.parse(read(nodeFile(cluster, index))) as NodeProcessFile;
     await using cleanup = new AsyncDisposableStack();

@@ -62,6 +62,7 @@ const signatures = {
   sched_yield: { args: [], returns: T.i32 },
   usleep: { args: [T.u32], returns: T.i32 },
   clock_gettime: { args: [T.i32, T.ptr], returns: T.i32 },
+  unsetenv: { args: [T.ptr], returns: T.i32 },
   localtime_r: { args: [T.ptr, T.ptr], returns: T.ptr },
   prctl: { args: [T.i32, T.u64, T.u64, T.u64, T.u64], returns: T.i32 },
   waitid: { args: [T.i32, T.u32, T.ptr, T.i32], returns: T.i32 },
