@@ -36,7 +36,9 @@ const isDigit = (code: number): boolean => code >= 48 && code <= 57;
 /** Whether a JSON text may have an integer beyond 2^53. It reads about one character in sixteen. */
 export function hasLongInteger(text: string): boolean {
   for (let at = LONG_DIGITS - 1; at < text.length; at += LONG_DIGITS) {
-    if (!isDigit(text.charCodeAt(at))) continue;
+    // Not a call of isDigit: so many calls would start the top JIT tier in an idle node, which costs 2 MiB.
+    const code = text.charCodeAt(at);
+    if (code < 48 || code > 57) continue;
     let start = at;
     while (isDigit(text.charCodeAt(start - 1))) start--;
     while (isDigit(text.charCodeAt(at))) at++;
