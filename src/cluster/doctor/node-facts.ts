@@ -23,8 +23,7 @@ import {
   probeNamespaces,
   probeOciRuntime,
   probeOverlay,
-  probePolicyRules,
-  probeServiceRules,
+  probeRules,
 } from "./probes.ts";
 
 export interface NodeRequirements {
@@ -65,19 +64,15 @@ const nearestDirectory = (path: string): string =>
 
 type NftablesFacts = Pick<NodeFacts, "nftablesError" | "policyRulesError" | "missingExpressions">;
 
-async function probeRules(families: readonly Family[], missingExpressions: readonly OptionalExpression[]): Promise<NftablesFacts> {
+/** Tries all the usual rules at once first, so that most machines start after one transaction. Each takes the kernel about 30 ms. */
+async function probeNftables(families: readonly Family[]): Promise<NftablesFacts> {
+  if (!(await probeRules(["services", "policies"], families, []))) return { missingExpressions: [] };
+  const missingExpressions = await findMissingExpressions(new Nft());
   const [nftablesError, policyRulesError] = await Promise.all([
-    probeServiceRules(families, missingExpressions),
-    probePolicyRules(families, missingExpressions.includes("fib")),
+    probeRules(["services"], families, missingExpressions),
+    probeRules(["policies"], families, missingExpressions),
   ]);
   return { nftablesError, policyRulesError, missingExpressions };
-}
-
-/** Tries the usual rules first, so that most machines start without a further probe. */
-async function probeNftables(families: readonly Family[]): Promise<NftablesFacts> {
-  const usual = await probeRules(families, []);
-  if (!usual.nftablesError && !usual.policyRulesError) return usual;
-  return probeRules(families, await findMissingExpressions(new Nft()));
 }
 
 /** Runs all probes concurrently. */

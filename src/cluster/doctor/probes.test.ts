@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { probeServiceRules } from "./probes.ts";
+import { probeRules } from "./probes.ts";
 
 /** Rejects what nft 1.0.2 rejects. test/machine/old-nft.test.ts runs the real one. */
 const nftScript = (version: string): string => `#!/bin/sh
@@ -18,5 +18,5 @@ test.each([
   writeFileSync(join(dir, "nft"), nftScript(version), { mode: 0o755 });
   undo.adopt(process.env.PATH, (path) => void Object.assign(process.env, { PATH: path }));
   process.env.PATH = `${dir}:${process.env.PATH}`;
-  expect(await probeServiceRules(["IPv4"], [])).toEqual(failure);
+  expect(await probeRules(["services"], ["IPv4"], [])).toEqual(failure);
 });

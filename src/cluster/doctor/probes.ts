@@ -78,25 +78,29 @@ export function probeCgroup(): string | undefined {
 
 const sampleCidr: Record<Family, string> = { IPv4: "10.244.0.0/24", IPv6: "fd00:10:244::/64" };
 
-/** nft and the kernel validate the whole transaction, and the kernel then aborts it. */
-function checkTables(families: readonly Family[], baseOf: (family: Family) => NftBase): Promise<string | undefined> {
-  const tables = families.map((family) => new NftTable({ family: family === "IPv4" ? "ip" : "ip6", name: "kubun-probe" }, baseOf(family)));
-  return failureOf(["nft", "--check", "-f", "-"], tables.map((table) => table.script()!.text).join(""));
-}
+type RuleSet = "services" | "policies";
 
-export async function probeServiceRules(
+/** Checks rule sets in one transaction, which nft and the kernel validate, and the kernel then aborts. */
+export async function probeRules(
+  ruleSets: readonly RuleSet[],
   families: readonly Family[],
   missingExpressions: readonly OptionalExpression[],
 ): Promise<string | undefined> {
-  // A failure to run nft is ignored here, because `checkTables` reports it.
+  // A failure to run nft is ignored here, because the check reports it.
   const chainPerService = await new Nft().version().then(needsChainPerService, () => false);
-  return checkTables(families, (family) =>
-    proxyBase({ family, podCidrs: [sampleCidr[family]], localhostNodePorts: true, chainPerService, missingExpressions }),
+  const baseOf = (ruleSet: RuleSet, family: Family): NftBase => {
+    const podCidrs = [sampleCidr[family]];
+    return ruleSet === "services"
+      ? proxyBase({ family, podCidrs, localhostNodePorts: true, chainPerService, missingExpressions })
+      : policyBase(family, { podNetworks: podCidrs, bridge: "kb-probe", lacksFib: missingExpressions.includes("fib") }, false);
+  };
+  const tables = ruleSets.flatMap((ruleSet) =>
+    families.map(
+      (family) => new NftTable({ family: family === "IPv4" ? "ip" : "ip6", name: `kubun-probe-${ruleSet}` }, baseOf(ruleSet, family)),
+    ),
   );
+  return failureOf(["nft", "--check", "-f", "-"], tables.map((table) => table.script()!.text).join(""));
 }
-
-export const probePolicyRules = (families: readonly Family[], lacksFib: boolean): Promise<string | undefined> =>
-  checkTables(families, (family) => policyBase(family, { podNetworks: [sampleCidr[family]], bridge: "kb-probe", lacksFib }, false));
 
 export type OciRuntimeFacts = { name: string; version: string } | { error: string };
 
