@@ -148,8 +148,12 @@ describe.skipIf(lacks(exhaustive, ...containers, "sudo", "curl", "kubectl", "mmd
     const empty = join(scratch, "empty-docker");
     mkdirSync(empty);
     cpSync(join(root, "examples"), join(empty, "examples"), { recursive: true });
-    await using host = await DockerHost.boot(empty);
+    // Docker and kind are in the checkout's cache.
+    const tools = join(root, ".cache/tools");
+    const hideAllButTools = `mkdir ~/tools; mount --bind '${tools}' ~/tools; ${hideCheckouts()}; mkdir -p '${tools}'; mount --bind ~/tools '${tools}'`;
+    await using host = await DockerHost.boot(empty, hideAllButTools);
     const sh = (script: string): Promise<string> => host.sh(`cd; ${script}`);
+    expect(await sh(`ls -A '${root}'`)).toBe(".cache");
     await sh(`${serve("127.0.0.1:5000").join(" ")} >/dev/null 2>&1 &`);
     await eventually(() => sh("docker pull 127.0.0.1:5000/kubun"));
     const notices = await sh("docker run --rm --network=none 127.0.0.1:5000/kubun cat /usr/share/doc/kubun/THIRD-PARTY-NOTICES.txt");

@@ -108,15 +108,19 @@ export class DockerHost implements AsyncDisposable {
     this.#options = commandOptions(dir);
   }
 
-  /** @param dir that of `buildNodeImage` */
-  static async boot(dir: string): Promise<DockerHost> {
+  /**
+   * @param dir that of `buildNodeImage`
+   * @param setup a shell script to run before Docker starts
+   */
+  static async boot(dir: string, setup = ""): Promise<DockerHost> {
     const machine = await OwnMachine.boot();
     const host = new DockerHost(machine, dir);
     // Lookups of outside names then fail at once.
     await host.sh(`ln -sf "${realKind()}" ~/bin/kind
       echo nameserver ${machine.address} >~/resolv.conf
       mkdir -p "$(dirname "$(readlink -m /etc/resolv.conf)")" && touch -a /etc/resolv.conf
-      mount --bind ~/resolv.conf /etc/resolv.conf`);
+      mount --bind ~/resolv.conf /etc/resolv.conf
+      ${setup}`);
     await startDaemon(dir, (dockerd) => machine.inside([...dockerd, "--ip6tables"]));
     return host;
   }
