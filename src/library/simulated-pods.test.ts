@@ -136,7 +136,7 @@ describe("by default", () => {
   });
 
   test.each([
-    ["crashloop", '"crashloop": must be one of crash-loop, fail, out-of-memory, pull-error, unready, exit=CODE'],
+    ["crashloop", '"crashloop": must be one of crash-loop, fail, out-of-memory, unready, exit=CODE'],
     ["run-for=5", '"run-for=5": must be a duration'],
   ])("the annotation %s keeps its pod from starting", async (text, message) => {
     const name = text.replace("=", "");
