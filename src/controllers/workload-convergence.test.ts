@@ -180,6 +180,7 @@ for (const [name, scenario] of Object.entries(scenarios)) {
       }
     };
     const { writes, ...expected } = await whole();
+    expect(expected.created).toBeGreaterThan(0);
     // A short run crashes after every write. In a long run, the seed selects the crash points.
     const stride = Math.ceil(writes / CRASH_POINTS);
     for (let lifetime = 1 + (seed % stride); lifetime < writes; lifetime += stride) {
@@ -193,6 +194,7 @@ for (const [name, scenario] of Object.entries(scenarios)) {
     await clean.settle(others);
     const expected = finalState(clean, scenario);
     await clean.stop();
+    expect(created(clean)).toBeGreaterThan(0);
     for (let history = 0; history < HISTORIES; history++) {
       const random = seeded(seed * 1000 + history);
       const pick = <T>(list: readonly T[]): T => list[Math.floor(random() * list.length)]!;
