@@ -69,6 +69,7 @@ export const packagesByRuntime = {
 
 /** The additional packages that root needs for isolated nodes. */
 export const isolationPackages: readonly SystemPackage[] = [
+  // Not pasta: when root runs it, it drops the privileges that it needs to join a process's network namespace.
   { name: "slirp4netns", why: "connects isolated nodes to the network", files: ["slirp4netns"] },
   { name: "util-linux", why: "creates namespaces", files: ["unshare"] },
 ];
