@@ -64,8 +64,7 @@ async function visit(dir: string, command: "dev" | "preview"): Promise<void> {
 export async function checkViteProject(dir: string): Promise<void> {
   cpSync(join(dir, "node_modules/kubun/examples/web"), dir, { recursive: true });
   appendFileSync(join(dir, "page.ts"), 'import * as kubun from "kubun/web";\nObject.assign(globalThis, { kubun });\n');
-  const tsc = [join(root, "node_modules/.bin/tsc"), "--noEmit", "--strict", "--target", "es2022", "--module", "preserve"];
-  await ok([...tsc, "page.ts", "worker.ts"], { cwd: dir });
+  await ok([join(root, "node_modules/.bin/tsc"), "--project", "."], { cwd: dir });
   await visit(dir, "dev");
   await ok([...vite, "build"], { cwd: dir });
   await visit(dir, "preview");
