@@ -97,6 +97,7 @@ const runtimeIndependent: readonly string[] = [
   "surroundings",
   "version-upgrade",
   "web",
+  "web-upgrade",
 ];
 
 /** End-to-end files that also run on containerd and on other stores in `test:e2e`. `test:all` runs the rest too. */
