@@ -100,6 +100,8 @@ async function compileForWeb(): Promise<void> {
 }
 
 const RELATIVE_IMPORT = /((?:from|import)\s*\(?")(\.[^"]*)\.ts"/g;
+/** A user's project need not have the types of these modules. */
+const RUNTIME_IMPORT = /(?:^import .* from |\bimport\()"(?:node:|bun[":])/m;
 
 /** Writes the declarations of the exports into `outdir`, and of the few other modules that those mention. */
 async function compileTypes(outdir: string): Promise<void> {
@@ -118,7 +120,12 @@ async function compileTypes(outdir: string): Promise<void> {
         needed.add(resolve(dirname(module), path));
         return `${start}${path}.js"`;
       });
-      const file = join(outdir, `${relative(join(all, "src"), module)}.d.ts`);
+      const name = relative(join(all, "src"), module);
+      if (RUNTIME_IMPORT.test(text))
+        throw new Error(
+          `the exported types reach src/${name}.ts, which needs the types of Node.js or Bun: mark what leads there @internal`,
+        );
+      const file = join(outdir, `${name}.d.ts`);
       mkdirSync(dirname(file), { recursive: true });
       // Projects with an older `target` do not have these types.
       writeFileSync(file, /Disposable\b/.test(text) ? `/// <reference lib="esnext.disposable" />\n${text}` : text);

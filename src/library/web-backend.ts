@@ -53,7 +53,10 @@ class FetchBackend extends PortableBackend implements WebBackend {
   }
 }
 
-/** Resolves when the cluster is ready. Throws a RangeError for invalid options. */
+/**
+ * Resolves when the cluster is ready. Throws a RangeError for invalid options.
+ * @internal
+ */
 export async function startWebBackend(options: WebClusterOptions, limits?: StorageLimits): Promise<WebBackend> {
   checkOptions("Cluster.start", options, optionRules);
   if (options.storage && typeof options.storage.open !== "function")
