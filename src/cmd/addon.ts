@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { addonRunDir, addonSettingsFile } from "../cluster/processes/addon-files.ts";
 import { componentStatuses, serveStatusSocket } from "../cluster/processes/status-socket.ts";
 import type { Component } from "../platform/component.ts";
-import { skipDefaultCAs } from "../platform/runtime/default-cas.ts";
+import { skipDefaultCAs } from "../platform/default-cas.ts";
 import { UsageError } from "./model/flags.ts";
 import { subprocessCommand } from "./subprocess.ts";
 

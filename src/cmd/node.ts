@@ -15,7 +15,7 @@ import { type NodeProcessFile, nodeFile, processDir } from "../cluster/node/proc
 import { restartRequested } from "../cluster/processes/restart.ts";
 import { componentStatuses, serveStatusSocket } from "../cluster/processes/status-socket.ts";
 import { currentSettings } from "../cluster/tokens/published.ts";
-import { skipDefaultCAs } from "../platform/runtime/default-cas.ts";
+import { skipDefaultCAs } from "../platform/default-cas.ts";
 import { type SubprocessContext, subprocessCommand } from "./subprocess.ts";
 
 const read = (file: string): string => readFileSync(file, "utf8");

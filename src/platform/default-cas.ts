@@ -1,6 +1,6 @@
 // Keeps Bun from loading CAs that no connection uses.
-import { cstring, libc, ptr } from "../ffi.ts";
-import { isBun } from "./name.ts";
+import { cstring, libc, ptr } from "./ffi.ts";
+import { isBun } from "./runtime/name.ts";
 
 const caVariables = ["NODE_EXTRA_CA_CERTS", "SSL_CERT_DIR", "SSL_CERT_FILE"];
 
