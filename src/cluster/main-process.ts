@@ -9,6 +9,7 @@ import { checkSyscall, libc } from "../platform/ffi.ts";
 import { sdNotify } from "../platform/linux/systemd.ts";
 import { logInSystemTimeZone } from "../platform/linux/time-zone.ts";
 import { logger, setLogWriter } from "../platform/log.ts";
+import { isBusy } from "../platform/process.ts";
 import { selfCommand } from "../platform/program.ts";
 import { deferJitUntilReady, markReady } from "../platform/runtime/jit.ts";
 import { QUORUM_STEP } from "./control-plane/machines/membership.ts";
@@ -40,16 +41,21 @@ const PLAN_VARIABLE = "KUBUN_START_PLAN";
 
 /** Milliseconds that a process may take to answer, or to end after it was killed. */
 const RESPONSE_TIMEOUT = 10_000;
+/** The same for a process that is waiting for a CPU or a disk. On a busy machine, one fsync can take longer than RESPONSE_TIMEOUT. */
+const BUSY_TIMEOUT = 60_000;
 
 /** Whether the running cluster answers; false once its process, which may be dying, has ended. */
 export async function isResponding(cluster: ClusterFile): Promise<boolean> {
-  const deadline = performance.now() + RESPONSE_TIMEOUT;
+  const began = performance.now();
+  let deadline = began + RESPONSE_TIMEOUT;
   // A process that has re-executed itself finds its own PID in cluster.json.
   while (isRunning(cluster) && cluster.pid !== process.pid) {
     const status = await fetchStatus(cluster.runDir).catch(() => undefined);
     if (status && !status.starting) return true;
     if (status && performance.now() > deadline)
       throw new Error(`process ${cluster.pid} is still starting the cluster: ${remedy("status")} shows what it is waiting for`);
+    if (!status && isBusy({ pid: cluster.pid, start: cluster.startTime }))
+      deadline = Math.min(performance.now() + RESPONSE_TIMEOUT, began + BUSY_TIMEOUT);
     if (performance.now() > deadline)
       throw new Error(`process ${cluster.pid} holds ${cluster.runDir} and does not respond: ${remedy("down")} stops it`);
     await delay(20);

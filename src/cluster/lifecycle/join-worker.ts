@@ -78,7 +78,8 @@ async function switchServer(server: string, dir: DataDir, stored: WorkerFile): P
   const generation = await checkServer(server, stored.worker.ca, storedGeneration(dir.file(SERVERS_FILE)));
   await cancelRestart(dir, stored);
   resetServers(dir.file(SERVERS_FILE), server, generation);
-  dir.write({ ...stored, server });
+  // Read again: the node may have restarted, with a new PID and address.
+  dir.write({ ...dir.read()!, server });
 }
 
 /** Whether the server at the original join URL has a newer cluster generation. False if it is down, so that the node still starts. */

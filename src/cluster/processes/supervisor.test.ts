@@ -1,7 +1,8 @@
 import { afterEach, expect, test } from "bun:test";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { tryLockDirectory } from "../../platform/file-lock.ts";
 import { readText } from "../../platform/files.ts";
 import { identifyProcess, isProcessAlive } from "../../platform/process.ts";
 import { until } from "../../testing/until.ts";
@@ -11,14 +12,22 @@ import { CRASH_LOOP_THRESHOLD } from "./back-off.ts";
 import { findProcesses } from "./find.ts";
 import { isRestarting, restartProblems, restartsOf, terminateMainProcess } from "./supervisor.ts";
 
-/** A main process that fails to start for as long as the file `broken` exists. */
+/** A main process that fails to start for as long as the file `broken` exists. With the file `slow`, its start never ends. */
 const program = `
 import { existsSync, openSync, renameSync, writeFileSync } from "node:fs";
+import { tryLockDirectory } from ${JSON.stringify(join(import.meta.dirname, "../../platform/file-lock.ts"))};
 import { identifyProcess } from ${JSON.stringify(join(import.meta.dirname, "../../platform/process.ts"))};
 import { supervise } from ${JSON.stringify(join(import.meta.dirname, "supervisor.ts"))};
 const runDir = import.meta.dirname;
 const file = (name) => runDir + "/" + name;
 if (existsSync(file("broken"))) process.exit(1);
+if (existsSync(file("slow"))) {
+  tryLockDirectory(runDir);
+  // The kernel frees the memory of a killed process before its locks.
+  globalThis.ballast = Buffer.alloc(2 ** 28, 1);
+  writeFileSync(file("locked"), "");
+  await Bun.sleep(2 ** 30);
+}
 const dir = { file, openLog: (name) => openSync(file(name), "a") };
 const supervised = supervise({ dir, runDir, command: [process.execPath, import.meta.filename] });
 process.on("SIGTERM", () => { supervised[Symbol.dispose](); process.exit(0); });
@@ -90,6 +99,16 @@ test.each(["SIGKILL", "SIGSTOP"] as const)("nothing is left of a cluster that is
   await end();
   expect(isProcessAlive(main)).toBe(false);
   await until("no process", () => processes().length === 0);
+});
+
+test("the start lock is free after a restart was canceled before it recorded its PID", async () => {
+  const { pid, runDir, file, end } = await detached();
+  writeFileSync(file("slow"), "");
+  process.kill(pid, "SIGKILL");
+  await until("the lock", () => existsSync(file("locked")));
+  await end();
+  using lock = tryLockDirectory(runDir);
+  expect(lock).toBeDefined();
 });
 
 test("a cluster whose data directory was deleted is not restarted", async () => {

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { readText } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { identifyProcess, type ProcessId, signalProcess } from "../../platform/process.ts";
-import { parentPidOf } from "../../platform/process-table.ts";
+import { allPids, parentPidOf } from "../../platform/process-table.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { type DataDir, isRunning } from "../model/data-dir.ts";
 import { type Problem, problem } from "../model/problems.ts";
@@ -122,9 +122,14 @@ export function supervise(options: SuperviseOptions): SupervisorHandle {
   };
 }
 
+const childrenOf = (parent: ProcessId): ProcessId[] =>
+  allPids().flatMap((pid) => (parentPidOf(pid) === parent.pid && identifyProcess(pid)) || []);
+
 /** Kills the supervisors together with what they are starting. Returns whether there were any. */
 async function killSupervisors(cluster: Cluster): Promise<boolean> {
   const supervisors = supervisorsOf(cluster);
+  // A main process holds the start lock before it records its PID, and until the kernel has finished killing it.
+  const starting = supervisors.flatMap(childrenOf);
   for (const { pid } of supervisors) {
     try {
       process.kill(-pid, "SIGKILL");
@@ -133,7 +138,7 @@ async function killSupervisors(cluster: Cluster): Promise<boolean> {
       if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
     }
   }
-  await terminateProcesses(supervisors, 0);
+  await terminateProcesses([...supervisors, ...starting], 0);
   return supervisors.length > 0;
 }
 
