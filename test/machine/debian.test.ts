@@ -63,7 +63,7 @@ describe.skipIf(lacks(...virtualMachines, "docker-registry"))("on a stock Debian
 
   test("status, logs and image need no sudo", async () => {
     expect(await asUser("kubun status")).toContain("kubelet");
-    expect(await asUser("kubun logs")).toContain("kubelet");
+    expect(await asUser("kubun logs")).toContain("kube-dns] Reloaded Corefile");
     expect(await asUser("kubun image list")).toContain("/box");
   });
 
