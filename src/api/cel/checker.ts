@@ -58,8 +58,6 @@ class Checker {
   readonly #bindings = new TypeBindings();
   #scope: Scope | undefined;
   #nextTypeVariable = 0;
-  /** True inside format(), whose argument list may mix types. */
-  #isInFormatCall = false;
 
   constructor(declarations: Declarations) {
     this.#declared = declarations;
@@ -105,11 +103,11 @@ class Checker {
       case "call":
         return this.#call(e);
       case "list":
-        return list(this.#join(e.elements.map(({ value, optional: isOptionalSyntax }) => [value, this.#element(value, isOptionalSyntax)])));
+        return list(this.#join(e.elements.map(({ value, optional: isOptionalSyntax }) => this.#element(value, isOptionalSyntax))));
       case "map":
         return map(
-          this.#join(e.entries.map(({ key }) => [key, this.check(key)])),
-          this.#join(e.entries.map(({ value, optional: isOptionalSyntax }) => [value, this.#element(value, isOptionalSyntax)])),
+          this.#join(e.entries.map(({ key }) => this.check(key))),
+          this.#join(e.entries.map(({ value, optional: isOptionalSyntax }) => this.#element(value, isOptionalSyntax))),
         );
       case "struct":
         return this.#struct(e);
@@ -182,10 +180,7 @@ class Checker {
       this.check(field);
       return this.#field(e.offset, this.check(operand), field.value as string, true);
     }
-    const wasInFormatCall = this.#isInFormatCall;
-    this.#isInFormatCall ||= e.name === "format" && e.target !== undefined;
     const args = e.args.map((arg) => this.check(arg));
-    this.#isInFormatCall = wasInFormatCall;
     const path = e.target && qualifiedName(e.target);
     const qualified = path === undefined ? undefined : `${path}.${e.name}`.replace(/^\./, "");
     if (qualified !== undefined && Object.hasOwn(this.#declared.functions, qualified)) {
@@ -255,13 +250,13 @@ class Checker {
     return unwrapOptional(found);
   }
 
-  /** The common type of the elements of a list or map literal. */
-  #join(parts: readonly (readonly [Expr, Type])[]): Type {
+  /** The common type of the elements of a list or map literal. As upstream, mixed types are reported only after the check. */
+  #join(types: readonly Type[]): Type {
     let joined: Type | undefined;
-    for (const [e, t] of parts) {
+    for (const t of types) {
       if (joined === undefined) joined = t;
       else if (this.#bindings.unify([joined], [t])) joined = moreGeneral(joined, t);
-      else joined = this.#isInFormatCall ? dynType : this.#mismatch(e.offset, joined, t);
+      else joined = dynType;
     }
     return joined ?? this.#newTypeVariable();
   }

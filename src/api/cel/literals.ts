@@ -1,11 +1,11 @@
-// Compile-time validation of literals. It applies to new expressions only, not to expressions that are already stored.
+// Compile-time validation of literals. Expressions that are already stored are checked only for mixed types.
 import type { Expr, Issue } from "./ast.ts";
 import type { CheckedAst } from "./checker.ts";
 import { tokenize } from "./lexer.ts";
 import { argumentTypeError, interpolate, verbAcceptsType } from "./library/format.ts";
 import { compileRegex } from "./library/regex.ts";
 import { fromSeconds, parseDuration, parseTimestamp } from "./library/time.ts";
-import { formatType, unwrapOptional } from "./model/types.ts";
+import { formatType, sameType, type Type, TypeBindings, unwrapOptional } from "./model/types.ts";
 import { CelError } from "./model/values.ts";
 
 const literalParsers = new Map<string, (text: string) => unknown>([
@@ -56,17 +56,22 @@ export function formatCallIssue(e: Expr, checked: CheckedAst): Issue | undefined
   return { offset, message: `too many arguments supplied to string.format (expected ${used}, got ${elements.length})` };
 }
 
-/** Reports a list or map literal that mixes dyn and statically typed elements. The type checker allows the mix, but upstream rejects it. */
-export function mixedTypeIssue(e: Expr, checked: CheckedAst): Issue[] {
-  const columns =
-    e.kind === "list" ? [e.elements] : e.kind === "map" ? [e.entries.map(({ key }) => ({ value: key, optional: false })), e.entries] : [];
-  return columns.flatMap((elements) => {
+/**
+ * Reports a list or map literal whose elements differ in type: the first such element of a list, and each one of a map.
+ * @param isNew whether the types must be equal. Earlier releases stored expressions in which they are only assignable, as int is to dyn
+ */
+export function mixedTypeIssues(e: Expr, checked: CheckedAst, isNew: boolean): Issue[] {
+  const matches = (a: Type, b: Type): boolean => (isNew ? sameType(a, b) : new TypeBindings().unify([a], [b]));
+  const issuesIn = (elements: readonly { value: Expr; optional?: boolean }[]): Issue[] => {
     const types = elements.map(({ value, optional }) => (optional ? unwrapOptional(checked.typeOf(value)) : checked.typeOf(value)));
-    const i = types.findIndex(({ kind }) => (kind === "dyn") !== (types[0]!.kind === "dyn"));
-    return i < 0
-      ? []
-      : { offset: elements[i]!.value.offset, message: `expected type '${formatType(types[0]!)}' but found '${formatType(types[i]!)}'` };
-  });
+    return types.flatMap((type, i) =>
+      matches(types[0]!, type)
+        ? []
+        : { offset: elements[i]!.value.offset, message: `expected type '${formatType(types[0]!)}' but found '${formatType(type)}'` },
+    );
+  };
+  if (e.kind === "list") return issuesIn(e.elements).slice(0, 1);
+  return e.kind === "map" ? [...issuesIn(e.entries.map(({ key }) => ({ value: key }))), ...issuesIn(e.entries)] : [];
 }
 
 /** Field names in backticks are part of CEL, but Kubernetes does not turn them on. */

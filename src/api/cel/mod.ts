@@ -15,7 +15,7 @@ import { operators } from "./library/operators.ts";
 import { standard } from "./library/standard.ts";
 import { failingOnEmptyString, jsonPatch, strings } from "./library/strings.ts";
 import { time } from "./library/time.ts";
-import { formatCallIssue, invalidLiteralIssue, mixedTypeIssue, quotedFieldNameIssues } from "./literals.ts";
+import { formatCallIssue, invalidLiteralIssue, mixedTypeIssues, quotedFieldNameIssues } from "./literals.ts";
 import { type Functions, merge, SORT_BY_KEYS } from "./model/functions.ts";
 import {
   boolType,
@@ -147,7 +147,8 @@ export function compileExpression(source: string, environment: Environment): Com
   };
   const result = check(parsed.expr, declarations);
   if ("issues" in result) return compileFailure(source, result.issues);
-  const invalidLiterals = environment.isNew ? [...quotedFieldNameIssues(source), ...literalIssues(parsed.expr, result.checked)] : [];
+  const { isNew = false } = environment;
+  const invalidLiterals = [...(isNew ? quotedFieldNameIssues(source) : []), ...literalIssues(parsed.expr, result.checked, isNew)];
   if (invalidLiterals.length > 0) return compileFailure(source, invalidLiterals);
   const { checked } = result;
   const type = checked.typeOf(parsed.expr);
@@ -156,7 +157,7 @@ export function compileExpression(source: string, environment: Environment): Com
   const usedVariables = new Set<string>();
   collectUsedVariables(parsed.expr, checked, usedVariables);
   const { program, constantErrors } = compile(checked);
-  if (environment.isNew && constantErrors[0])
+  if (isNew && constantErrors[0])
     return { error: `program instantiation failed: ${constantErrors[0].message}`, isInstantiationError: true };
   return { program, type, maxCost: estimateCost(checked).max, usedVariables };
 }
@@ -168,10 +169,11 @@ function collectUsedVariables(e: Expr, checked: CheckedAst, usedVariables: Set<s
 }
 
 /** @param isFormatted whether the expression is inside a call of `format`, whose arguments can have any types */
-function literalIssues(e: Expr, checked: CheckedAst, isFormatted = false): Issue[] {
-  const nodeIssues = invalidLiteralIssue(e) ?? formatCallIssue(e, checked) ?? (isFormatted ? [] : mixedTypeIssue(e, checked));
+function literalIssues(e: Expr, checked: CheckedAst, isNew: boolean, isFormatted = false): Issue[] {
+  const callIssue = isNew ? (invalidLiteralIssue(e) ?? formatCallIssue(e, checked)) : undefined;
+  const nodeIssues = callIssue ?? (isFormatted ? [] : mixedTypeIssues(e, checked, isNew));
   return childrenOf(e)
-    .flatMap((part) => literalIssues(part, checked, isFormatted || (e.kind === "call" && e.name === "format")))
+    .flatMap((part) => literalIssues(part, checked, isNew, isFormatted || (e.kind === "call" && e.name === "format")))
     .concat(nodeIssues);
 }
 

@@ -80,12 +80,19 @@ export function formatString(v: Value): string {
       return `[${(v as List).items.map(formatPart).join(", ")}]`;
     case "map": {
       if (!isMap(v)) break;
-      const entries = v.keys().map((key) => [formatPart(key), formatPart(v.get(key)!)] as const);
+      const entries = v.keys().map((key) => [formatKey(key), formatPart(v.get(key)!)] as const);
       entries.sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0));
       return `{${entries.map(([key, value]) => `${key}:${value}`).join(", ")}}`;
     }
   }
   throw argumentTypeError("s", runtimeType(v));
+}
+
+function formatKey(key: Value): string {
+  const { kind, name } = runtimeType(key);
+  if (!["string", "bool", "int", "uint"].includes(kind))
+    throw new CelError(`error during formatting: no formatting function for map key of type ${name}`);
+  return formatPart(key);
 }
 
 /** A value inside a list or a map is formatted as a literal. */

@@ -129,20 +129,23 @@ export function uint(value: bigint): Uint {
   return new Uint(value);
 }
 
-/** Equal numbers of different types have the same key. */
-function mapKey(key: Value): string {
+/** Equal numbers of different types have the same key. As upstream, a list, a map or an object is found only by its identity. */
+function mapKey(key: Value): Value {
   if (typeof key === "string") return `s${key}`;
   if (typeof key === "boolean") return `b${key}`;
   if (typeof key === "bigint") return `n${key}`;
   if (key instanceof Uint) return `n${key.value}`;
   if (typeof key === "number" && Number.isInteger(key)) return `n${BigInt(key)}`;
-  throw new CelError(`unsupported key type: ${runtimeType(key).name}`);
+  if (key instanceof Duration) return `d${key.nanos}`;
+  if (key instanceof Timestamp) return `t${key.nanos}`;
+  if (key instanceof Uint8Array) throw new CelError("unsupported key type: bytes");
+  return key;
 }
 
 /** A map or an object that an expression constructed. */
 export class MutableMap implements MapValue {
   readonly isMap = true;
-  readonly #entries = new Map<string, readonly [Value, Value]>();
+  readonly #entries = new Map<Value, readonly [Value, Value]>();
   /** The type of an object literal, as in Object.spec{…}. */
   readonly typeName: string | undefined;
 
