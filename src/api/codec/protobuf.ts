@@ -15,13 +15,18 @@ export {
 export { encodeList, encodeMessage, encodeProtobuf, encodeWatchEvent, wrapMessage } from "./protobuf-encode.ts";
 export { WireError } from "./wire.ts";
 
+/** The schemas of meta.k8s.io are registered under the core group. The discovery documents of that group have no apiVersion. */
+function schemaVersionOf(apiVersion: string): string {
+  if (apiVersion === "" || apiVersion.startsWith("meta.k8s.io/")) return "v1";
+  return apiVersion === "apidiscovery.k8s.io/v2beta1" ? "apidiscovery.k8s.io/v2" : apiVersion;
+}
+
 /** Only built-in kinds have a protobuf message. */
 export const protobufSerializer: Serializer<Uint8Array> = {
   decodeObject: (bytes) => ({ value: decodeProtobuf(bytes, builtinSchema), isProtobuf: true }),
   encodeObject(object) {
     const { apiVersion = "", kind = "" } = object as KubeObject;
-    // The schemas of meta.k8s.io kinds are registered under the core group.
-    const schema = builtinSchema({ apiVersion: apiVersion.replace(/^meta\.k8s\.io\/.*/, "v1"), kind });
+    const schema = builtinSchema({ apiVersion: schemaVersionOf(apiVersion), kind });
     if (!schema) throw new RangeError(`no protobuf message for ${apiVersion} ${kind}`);
     return encodeProtobuf(schema, object as KubeObject);
   },

@@ -1,6 +1,6 @@
 // Serves and caches the version, discovery, OpenAPI and service account key documents.
 
-import { mediaTypes, type NegotiatedMedia, negotiate, parseAccept, type Transform } from "../../api/codec/media.ts";
+import { type Format, mediaTypes, type NegotiatedMedia, negotiate, parseAccept, type Transform } from "../../api/codec/media.ts";
 import { Discovery } from "../../api/discovery/discovery.ts";
 import { type GroupDiscovery, mergeDiscovery } from "../../api/discovery/peer-discovery.ts";
 import type { RemoteVersion } from "../../api/discovery/remote-discovery.ts";
@@ -19,6 +19,8 @@ import type { Incoming } from "./incoming.ts";
 import { Reply } from "./reply.ts";
 
 const aggregated: Transform[] = ["v2", "v2beta1"].map((v) => ({ group: "apidiscovery.k8s.io", version: v, kind: "APIGroupDiscoveryList" }));
+
+const discoveryFormats: Format[] = ["json", "yaml", "protobuf"];
 
 const keysCaching = { "cache-control": "public, max-age=3600" };
 
@@ -133,7 +135,7 @@ export class DiscoveryDocuments {
 
   /** Serves /api or /apis, as aggregated or legacy discovery depending on the Accept header. */
   async root(which: "api" | "apis", request: DocumentRequest): Promise<Reply> {
-    const negotiated = negotiate(request.incoming.header("accept"), { formats: ["json", "yaml"], transforms: aggregated });
+    const negotiated = negotiate(request.incoming.header("accept"), { formats: discoveryFormats, transforms: aggregated });
     if (!negotiated) throw notAcceptable(Object.values(mediaTypes));
     const { as, format } = negotiated;
     const type = as ? `${mediaTypes[format]};g=${as.group};v=${as.version};as=${as.kind}` : mediaTypes[format];
@@ -158,7 +160,7 @@ export class DiscoveryDocuments {
   }
 
   async #legacyDiscovery(name: string, request: DocumentRequest, make: () => object | undefined): Promise<Reply | undefined> {
-    const negotiated = negotiate(request.incoming.header("accept"), { formats: ["json", "yaml"] });
+    const negotiated = negotiate(request.incoming.header("accept"), { formats: discoveryFormats });
     if (!negotiated) throw notAcceptable(Object.values(mediaTypes));
     const { format } = negotiated;
     if (!make()) return undefined;

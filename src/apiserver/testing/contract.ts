@@ -1,6 +1,9 @@
 // Behavior that clients and other projects' tests rely on. The unit tests run this against kubun, and the
 // differential tests against kube-apiserver, which shows that the expected values are upstream's.
 import { beforeAll, describe, expect, test } from "bun:test";
+import { mediaTypes } from "../../api/codec/media.ts";
+import { builtinSchema, decodeProtobuf } from "../../api/codec/protobuf.ts";
+import type { KubeObject } from "../../api/object.ts";
 import type { TestApiServer } from "../../testing/api-server.ts";
 import { until } from "../../testing/until.ts";
 import { startConverter } from "./converter.ts";
@@ -168,6 +171,9 @@ function rules({ call, define, apply }: Client): void {
         "['1', '1.5k', '1e3', '99Ti'].all(q, quantity(q).isInteger()) && quantity('0m').add(2).sub(quantity('1')).asInteger() == 1",
         "!['1000m', '1.0', '1.5Gi', '100Ti'].exists(q, quantity(q).isInteger()) && !quantity('500m').add(quantity('500m')).isInteger()",
         "'abc'.findAll('b*') == ['', 'b', '']",
+        "{1.5: 1}[1.5] == 1 && !(dyn(1.5) in {1: 1}) && {[1]: 1}.size() == 1 && duration('1s') in {duration('1000ms'): 1}",
+        "{null: 1}[null] == 1",
+        "[[], [1]].size() == 2 && [optional.none(), optional.of(1)].size() == 2 && [{}, {'a': [1]}, {'b': []}].size() == 3",
         "'%.2f %.0f'.format([2.675, 9223372036854775808.0]) == '2.67 9,223,372,036,854,775,808'",
         "!isURL('https://a^b') && !isURL('https://a#b') && isURL('https://<a>') && url('/?a=1;b').getQuery().size() == 0",
       ),
@@ -187,6 +193,8 @@ function rules({ call, define, apply }: Client): void {
     ["outer(inner)", "compilation failed: ERROR: <input>:1:6: undeclared reference to 'outer'"],
     ["int('a')", "cel expression must evaluate to a bool"],
     ["1 in [dyn(1), 2]", "expected type 'dyn' but found 'int'"],
+    ["[[1], [dyn(1)]].size() == 2", "expected type 'list(int)' but found 'list(dyn)'"],
+    ["[1, 'a'] == other", "compilation failed: ERROR: <input>:1:13: undeclared reference to 'other'"],
     ["jsonpatch.escapeKey('a') == 'a'", "undeclared reference to 'jsonpatch'"],
   ])("%s is rejected", async (rule, message) => {
     expect((await call("POST", CRDS, withRules("Wrong", rule))).message).toContain(message);
@@ -198,6 +206,7 @@ function rules({ call, define, apply }: Client): void {
     ["rule compile error: cel expression must evaluate to a bool", ruled("self")],
     ["'no such overload: isSemver(int)'", ruled("isSemver(dyn(self))")],
     ["'no such overload'", ruled("'a'.contains(dyn(self))")],
+    ["no formatting function for map key of type list", ruled("'%s'.format([{[self]: 1}]) == ''")],
     ["no '/'", ruled("cidr(string(self)).prefixLength() == 0")],
     ["failed rule", ruled("self != [1, 1]", { ...integers, "x-kubernetes-list-type": "set", default: [1, 2] })],
     ["default.[0]: Invalid value", { ...integers, default: ["a"] }],
@@ -207,7 +216,25 @@ function rules({ call, define, apply }: Client): void {
   });
 }
 
-function decoding({ call }: Client): void {
+function decoding({ call, get }: Client): void {
+  test.each([
+    ["/api", ""],
+    ["/api/v1", ""],
+    ["/apis", ""],
+    ["/apis/apps", ""],
+    ["/apis/apps/v1", ""],
+    ["/api", ";g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"],
+  ])("the discovery document %s%s has the same content in protobuf", async (path, parameters) => {
+    const {
+      apiVersion = "v1",
+      kind,
+      ...content
+    } = (await (await get(path, { accept: mediaTypes.json + parameters })).json()) as KubeObject;
+    const response = await get(path, { accept: mediaTypes.protobuf + parameters });
+    expect(response.headers.get("content-type")).toBe(mediaTypes.protobuf + parameters);
+    expect(decodeProtobuf(await response.bytes(), () => builtinSchema({ apiVersion, kind: kind! }))).toMatchObject(content);
+  });
+
   test("an empty list increases a NetworkPolicy's generation", async () => {
     const path = "/apis/networking.k8s.io/v1/namespaces/kube-public/networkpolicies";
     const body = { metadata: { name: "a" }, spec: { ingress: [] } };
