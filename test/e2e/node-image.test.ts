@@ -133,6 +133,12 @@ describe.skipIf(lacks("root", "containerd", "runc", "mmdebstrap", "busybox", "do
       await expectOutput(`kubectl exec client -- wget -qO- http://kind-worker2:${await get("service hello", "{..nodePort}")}`, GREETING);
     });
 
+    test("a pod mounts an image as a volume", async () => {
+      const volumes = [{ name: "tools", image: { reference: "box:1" } }];
+      await runBox("mounter", { volumes }, { volumeMounts: [{ name: "tools", mountPath: "/tools" }] });
+      expect(await host.sh("kubectl exec mounter -- ls /tools/bin/busybox")).toBe("/tools/bin/busybox");
+    });
+
     test("extraPortMappings reach a hostPort, until a NetworkPolicy closes the pod to other pods", async () => {
       const server = { command: ["httpd", "-f", "-h", "/etc"], ports: [{ containerPort: 80, hostPort: 80 }] };
       await runBox("web", { nodeName: "kind-worker" }, server);

@@ -3,6 +3,7 @@
 import { labelText } from "../../platform/metrics.ts";
 import { containerInfo, OWNER_ANNOTATION, POD_NAME_LABEL, POD_NAMESPACE_LABEL, POD_UID_LABEL } from "../../pod/labels.ts";
 import type { RuntimeContainer, RuntimeContainerState, RuntimePod, RuntimeSandbox } from "../../pod/runtime-pod.ts";
+import type { Channel } from "../../rpc/client.ts";
 import type * as pb from "../../rpc/gen/cri/runtime_pb.ts";
 import { ContainerState, ImageService, NamespaceMode, PodSandboxState, RuntimeService } from "../../rpc/gen/cri/runtime_pb.ts";
 import { type CallOptions, type Client, Code, RpcError } from "../../rpc/model/types.ts";
@@ -12,6 +13,8 @@ import { streamingImages, streamingRuntime } from "./list-streaming.ts";
 export interface Cri {
   runtime: Client<typeof RuntimeService>;
   image: Client<typeof ImageService>;
+  /** For the runtime's own services on the same socket. Absent in a simulated runtime. */
+  channel?: Channel;
   close(): Promise<void> | void;
 }
 
@@ -73,6 +76,7 @@ export async function dial(endpoint: string, { streamsLists = false } = {}): Pro
   return {
     runtime: instrumentClient(streamsLists ? streamingRuntime(runtime) : runtime),
     image: instrumentClient(streamsLists ? streamingImages(image) : image),
+    channel,
     close: () => channel.close(),
   };
 }

@@ -6,7 +6,11 @@ import { type Cri, isUnimplemented } from "./client.ts";
 /** The part of containerd's configuration in a verbose Status response that matters here. */
 interface ContainerdConfig {
   enableSelinux?: boolean;
-  containerd?: { defaultRuntimeName?: string; runtimes?: Record<string, { options?: { SystemdCgroup?: boolean } | null }> };
+  containerd?: {
+    snapshotter?: string;
+    defaultRuntimeName?: string;
+    runtimes?: Record<string, { options?: { SystemdCgroup?: boolean } | null }>;
+  };
 }
 
 /** Returns containerd's configuration, or undefined if the runtime is not containerd. */
@@ -32,6 +36,9 @@ export async function cgroupDriverOf(cri: Pick<Cri, "runtime">, fallback: Cgroup
   if (handler === undefined) return fallback;
   return handler.options?.SystemdCgroup ? "systemd" : "cgroupfs";
 }
+
+export const containerdSnapshotter = async (cri: Pick<Cri, "runtime">): Promise<string> =>
+  (await containerdConfig(cri))?.containerd?.snapshotter ?? "overlayfs";
 
 /** Whether the runtime gives containers SELinux labels on a machine that has SELinux. */
 export async function runtimeSupportsSELinux(cri: Pick<Cri, "runtime">, runtimeName: string): Promise<boolean> {

@@ -15,6 +15,7 @@ import { formatRpcError } from "../cri/client.ts";
 import { type DockerConfig, dockerConfig } from "../images/credentials.ts";
 import { type ResolvedImage, WaitError } from "../images/manager.ts";
 import type { SandboxConfig } from "../model/runtime-config.ts";
+import type { Volume } from "../volumes/manager.ts";
 import { containerMounts } from "../volumes/mount-list.ts";
 import { containerConfig, containerLogPath, podLogDirectory, sandboxConfig } from "./config.ts";
 import { type PodContext, recorder } from "./context.ts";
@@ -250,17 +251,35 @@ async function readEnvFile(volume: string, path: string): Promise<string> {
   }
 }
 
+function isContainerdBefore({ runtimeName, runtimeVersion }: PodContext, major: number, minor: number): boolean {
+  const [hasMajor = 0, hasMinor = 0] = runtimeVersion.replace(/^v/, "").split(".").map(Number);
+  return runtimeName === "containerd" && (hasMajor - major || hasMinor - minor) < 0;
+}
+
 /** Throws if the runtime would silently ignore CDI devices. */
-function checkCdi({ runtimeName, runtimeVersion }: PodContext): void {
-  const [major = 0, minor = 0] = runtimeVersion.replace(/^v/, "").split(".").map(Number);
-  if (runtimeName === "containerd" && major < 2 && minor < 7)
+function checkCdi(ctx: PodContext): void {
+  if (isContainerdBefore(ctx, 1, 7))
     throw new ConfigError(
-      `containerd ${runtimeVersion} does not support Container Device Interface (CDI) devices: use 1.7 or later, or the embedded runtime`,
+      `containerd ${ctx.runtimeVersion} does not support Container Device Interface (CDI) devices: use 1.7 or later, or the embedded runtime`,
     );
 }
 
 interface ConfigInput extends StartInput {
   images: Awaited<ReturnType<typeof mountedImages>>;
+}
+
+/** Mounts the container's image volumes on the node if the runtime cannot. Otherwise returns undefined. */
+async function imagesOnNode(ctx: PodContext, { pod, container, sandbox, images }: ConfigInput): Promise<Map<string, Volume> | undefined> {
+  const { channel } = ctx.cri;
+  if (!images || !channel || !isContainerdBefore(ctx, 2, 1)) return undefined;
+  const { mountContainerdImage } = await import("../volumes/containerd-image.ts");
+  const volumes = new Map<string, Volume>();
+  for (const [name, { image }] of images) {
+    const path = join(ctx.volumes.podDir(pod.metadata.uid!), "volumes/kubernetes.io~image", name, container.name);
+    await mountContainerdImage({ ...ctx.cri, channel }, { image, sandboxId: sandbox.id, use: `${name}/${container.name}`, path });
+    volumes.set(name, { path, readOnly: true, isProjected: false, block: false });
+  }
+  return volumes;
 }
 
 async function buildConfig(ctx: PodContext, input: ConfigInput, image: ResolvedImage, restartCount: number, targetId: string | undefined) {
@@ -275,12 +294,13 @@ async function buildConfig(ctx: PodContext, input: ConfigInput, image: ResolvedI
     services: serviceEnv(await ctx.services(pod), pod.metadata.namespace ?? "", pod.spec.enableServiceLinks ?? true),
   });
   await ctx.volumes.checkMountsResponsive(pod, container);
+  const imageVolumes = await imagesOnNode(ctx, input);
   const mounts = await containerMounts({
     pod,
     container,
     env,
-    volume: (name) => ctx.volumes.volume(pod, name),
-    ...(input.images ? { images: input.images } : {}),
+    volume: (name) => imageVolumes?.get(name) ?? ctx.volumes.volume(pod, name),
+    ...(input.images && !imageVolumes ? { images: input.images } : {}),
     podDir: ctx.volumes.podDir(pod.metadata.uid!),
     hostsFile: hostsPath(ctx, pod),
     paths: ctx.node.paths,

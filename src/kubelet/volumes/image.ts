@@ -1,5 +1,5 @@
 // An image as a volume: pulled before each container that mounts it, and mounted
-// by the runtime (KEP-4639).
+// by the runtime (KEP-4639), or by containerd-image.ts.
 import type { MountPlugin } from "./plugin.ts";
 
 export const image: MountPlugin<"image"> = {

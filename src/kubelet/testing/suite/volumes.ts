@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { readdirSync, statSync } from "node:fs";
 import { configMaps, persistentVolumeClaims, persistentVolumes } from "../../../client/resources.ts";
+import { mustRun } from "../../../platform/process.ts";
 import { lacks } from "../../../testing/needs.ts";
 import { eventually, until } from "../../../testing/until.ts";
 import { container } from "../node.ts";
@@ -97,6 +98,34 @@ export function volumeTests(subject: () => KubeletFixture): void {
     await node.waitForCompletion("block");
     expect(await node.logs("block")).toBe("block special file\n");
     await node.delete("block");
+  });
+
+  test("mounts an image read-only, also after a restart, and keeps no snapshot of it", async () => {
+    const { node, runtime } = subject();
+    const volumeMounts = [
+      { name: "image", mountPath: "/whole" },
+      { name: "image", mountPath: "/part", subPath: "bin" },
+      { name: "state", mountPath: "/state" },
+    ];
+    const volumes = [
+      { name: "image", image: { reference: "kubun.test/busybox:1" } },
+      { name: "state", emptyDir: {} },
+    ];
+    const script = `mkdir /state/started 2>&- && exit 1; ls /whole/bin/busybox /part/busybox; touch /whole/a /part/a 2>&1; ${FOREVER}`;
+    await node.run("image-volume", script, { volumeMounts }, { volumes });
+    await eventually(async () =>
+      expect(await node.logs("image-volume")).toMatch(/^\/part\/busybox\n\/whole\/bin\/busybox\n(.*Read-only file system\n){2}$/),
+    );
+    const isContainerd = (await node.node()).status!.nodeInfo!.containerRuntimeVersion!.startsWith("containerd://1.");
+    const ctr = (...args: string[]): Promise<string> => mustRun(["ctr", "--address", runtime.socket, "--namespace", "k8s.io", ...args]);
+    async function countAfterCollection(): Promise<number> {
+      await ctr("leases", "create", "--id", "collect");
+      await ctr("leases", "delete", "--sync", "collect");
+      return (await ctr("snapshots", "list")).split("kubun-volume-").length - 1;
+    }
+    if (isContainerd) expect(await countAfterCollection()).toBe(1);
+    await node.delete("image-volume");
+    if (isContainerd) await eventually(async () => expect(await countAfterCollection()).toBe(0));
   });
 
   test("applies the pod's fsGroup to volumes", async () => {
