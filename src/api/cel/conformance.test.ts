@@ -120,7 +120,6 @@ const cases = (conformance.suites ?? [])
 
 /** Where kube-apiserver 1.35 gives another result than the specification, and that result. */
 const asInKubernetes: Readonly<Record<string, string>> = {
-  "fields/qualified_identifier_resolution/map_key_null": "boolean false",
   "fields/qualified_identifier_resolution/map_value_repeat_key": "bigint 3",
   "optionals/optionals/map_null_entry_no_such_key": "boolean false",
   "optionals/optionals/map_present_key_invalid_field": "boolean false",

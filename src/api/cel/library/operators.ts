@@ -42,6 +42,7 @@ import {
   type MapValue,
   type MutableMap,
   Optional,
+  runtimeType,
   sizeOf,
   type Timestamp,
   Uint,
@@ -103,7 +104,9 @@ export function elementOf(container: Value, index: Value): Value | undefined {
     if (at === undefined || !Number.isInteger(at)) throw new CelError(`unsupported index value ${formatValue(index)} in list`);
     return container.items[at];
   }
-  return isMap(container) ? container.get(index) : undefined;
+  if (!isMap(container)) return undefined;
+  if (typeof index === "object" && !(index instanceof Uint)) throw new CelError(`invalid qualifier type: ${runtimeType(index).name}`);
+  return container.get(index);
 }
 
 export function index(container: Value, at: Value): Value {
