@@ -141,6 +141,21 @@ export const schedulerDifferences: readonly Row<Pattern>[] = [
     difference: "A pod whose PVC is deleted while it waits for the volume loses its `nominatedNodeName`.",
     reason: "Upstream means to clear it too, but compares with a copy of the pod from before the nomination, and writes nothing.",
   },
+  {
+    accepts: [
+      {
+        kind: "Pod",
+        field: /^spec\.nodeName$/,
+        ours: /node\d+"$/,
+        upstream: ABSENT,
+        when: (side, { ours }) => side.nodesFreedOfAntiAffinity.has(String(ours)),
+        isFinal: true,
+        follows: /^Pod\.status\./,
+      },
+    ],
+    difference: "A pod is scheduled as soon as the pod whose anti-affinity kept it off a node is deleted, in every version.",
+    reason: "Upstream 1.34 waits for its periodic retry, after 5 minutes. 1.36 does not.",
+  },
 ];
 
 /** The pattern that accepts a difference, if any. @param side upstream's */

@@ -30,6 +30,8 @@ export class Side {
   readonly #describer: Describer;
   readonly #objects = new Map<string, KubeObject>();
   readonly #deletedPods: object[] = [];
+  /** The nodes, named as in a snapshot, from which a pod with anti-affinity was deleted. */
+  readonly nodesFreedOfAntiAffinity = new Set<string>();
   /** The UIDs of the objects that were created since the scenario last did something. */
   readonly #created = new Set<string>();
   /** What happened, and does not show in the objects. */
@@ -65,6 +67,7 @@ export class Side {
     if (object.kind !== "Pod") return;
     const { metadata, spec, status } = object as coreV1.Pod;
     const reason = status?.conditions?.find(({ type }) => type === "DisruptionTarget")?.reason;
+    if (spec.nodeName && spec.affinity?.podAntiAffinity) this.nodesFreedOfAntiAffinity.add(spec.nodeName.replace(this.#scope, SCOPE));
     this.#deletedPods.push({ name: metadata.name, image: spec.containers[0]!.image, node: isSurplus ? undefined : spec.nodeName, reason });
   }
 
