@@ -1,4 +1,4 @@
-import { expect, test } from "bun:test";
+import { expect, mock, test } from "bun:test";
 import { makePod, runtimePod, sandbox } from "../../pod/testing.ts";
 import type { PodContext } from "./context.ts";
 import { startContainer } from "./starter.ts";
@@ -11,4 +11,19 @@ test("an ephemeral container waits for a target that was never created", async (
     reason: "CreateContainerConfigError",
     message: "unable to find target container a",
   });
+});
+
+test("a container's devices are prepared before its environment", async () => {
+  const container = { name: "a", image: "img:1" };
+  const ctx = {
+    events: { event() {} },
+    // No directory can be created there.
+    node: { podLogsDir: "/dev/null" },
+    devices: { allocate: mock(async () => undefined) },
+    allocatable: () => ({}),
+    services: () => Promise.reject(new Error("no Services")),
+  } as unknown as PodContext;
+  const input = { pod: makePod({ containers: [container] }), container, sandbox: { ips: [] }, rt: runtimePod([sandbox()], []) };
+  await expect(startContainer(ctx, input as unknown as Parameters<typeof startContainer>[1])).rejects.toThrow("no Services");
+  expect(ctx.devices.allocate).toHaveBeenCalledTimes(1);
 });

@@ -284,6 +284,8 @@ async function imagesOnNode(ctx: PodContext, { pod, container, sandbox, images }
 
 async function buildConfig(ctx: PodContext, input: ConfigInput, image: ResolvedImage, restartCount: number, targetId: string | undefined) {
   const { pod, container, sandbox } = input;
+  // As upstream, a device plugin gets PreStartContainer even if the environment or a mount then fails.
+  const devices = await ctx.devices.allocate(pod, container, ctx.topology?.deviceNodes(pod, container.name));
   const podIPs = pod.spec.hostNetwork ? ctx.hostIPs : sandbox.ips;
   const env = await makeEnvironmentVariables(pod, container, {
     configMap: (name) => ctx.objects.configMap(pod, name),
@@ -308,7 +310,6 @@ async function buildConfig(ctx: PodContext, input: ConfigInput, image: ResolvedI
   }).catch((error: unknown) => {
     throw error instanceof ConfigError ? error : new ConfigError(error instanceof Error ? error.message : String(error), { cause: error });
   });
-  const devices = await ctx.devices.allocate(pod, container, ctx.topology?.deviceNodes(pod, container.name));
   const blockDevices = (container.volumeDevices ?? []).map(({ name, devicePath }) => {
     const { path, readOnly } = ctx.volumes.volume(pod, name);
     return { containerPath: devicePath, hostPath: path, permissions: readOnly ? "r" : "mrw" };
