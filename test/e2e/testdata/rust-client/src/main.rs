@@ -64,7 +64,8 @@ async fn exec(pods: &Api<Pod>) -> Result {
 
 async fn copy(pods: &Api<Pod>) -> Result {
     let sent = payload();
-    let (_, _, status) = shell(pods, "cat >/tmp/rust", &sent).await?;
+    // Without `exit`, cat replaces the shell and stdout closes, at which containerd closes stdin too.
+    let (_, _, status) = shell(pods, "cat >/tmp/rust; exit", &sent).await?;
     assert_eq!(status.status.as_deref(), Some("Success"));
     let (received, _, _) = shell(pods, "cat /tmp/rust", b"").await?;
     assert_eq!(received.len(), sent.len());
