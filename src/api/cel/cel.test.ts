@@ -99,6 +99,12 @@ test.each([
   expect(evaluate(rule).value).toBe(true);
 });
 
+test("a stored list can mix types after a dyn element, and a new one cannot", () => {
+  const source = "[[1], [dyn(1)], ['a']].size() == 3";
+  expect(compileExpression(source, { variables })).not.toHaveProperty("error");
+  expect(compileExpression(source, { variables, isNew: true })).toHaveProperty("error");
+});
+
 test("lists of type map are equal in any order", () => {
   const host = (name: string) => ({ "host-name": name });
   const compiled = compileExpression("a == b && (a + b).size() == 2", {

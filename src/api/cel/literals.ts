@@ -5,7 +5,7 @@ import { tokenize } from "./lexer.ts";
 import { argumentTypeError, interpolate, verbAcceptsType } from "./library/format.ts";
 import { compileRegex } from "./library/regex.ts";
 import { fromSeconds, parseDuration, parseTimestamp } from "./library/time.ts";
-import { formatType, sameType, type Type, TypeBindings, unwrapOptional } from "./model/types.ts";
+import { formatType, moreGeneral, sameType, type Type, TypeBindings, unwrapOptional } from "./model/types.ts";
 import { CelError } from "./model/values.ts";
 
 const literalParsers = new Map<string, (text: string) => unknown>([
@@ -61,13 +61,19 @@ export function formatCallIssue(e: Expr, checked: CheckedAst): Issue | undefined
  * @param isNew whether the types must be equal. Earlier releases stored expressions in which they are only assignable, as int is to dyn
  */
 export function mixedTypeIssues(e: Expr, checked: CheckedAst, isNew: boolean): Issue[] {
-  const matches = (a: Type, b: Type): boolean => (isNew ? sameType(a, b) : new TypeBindings().unify([a], [b]));
   const issuesIn = (elements: readonly { value: Expr; optional?: boolean }[]): Issue[] => {
     const types = elements.map(({ value, optional }) => (optional ? unwrapOptional(checked.typeOf(value)) : checked.typeOf(value)));
+    let expected = types[0]!;
+    const matches = (type: Type): boolean => {
+      if (isNew) return sameType(expected, type);
+      if (!new TypeBindings().unify([expected], [type])) return false;
+      expected = moreGeneral(expected, type);
+      return true;
+    };
     return types.flatMap((type, i) =>
-      matches(types[0]!, type)
+      matches(type)
         ? []
-        : { offset: elements[i]!.value.offset, message: `expected type '${formatType(types[0]!)}' but found '${formatType(type)}'` },
+        : { offset: elements[i]!.value.offset, message: `expected type '${formatType(expected)}' but found '${formatType(type)}'` },
     );
   };
   if (e.kind === "list") return issuesIn(e.elements).slice(0, 1);
