@@ -111,6 +111,7 @@ if (coverageDir) {
 }
 const options = {
   isVerbose: flags.verbose || jobs.length === 1,
+  isExhaustive: flags.all,
   args,
   coverageDir,
   signal: interrupted.signal,

@@ -28,6 +28,9 @@ const timeouts: Readonly<Record<Tier, { test: number; job: number }>> = {
   machine: { test: 3600, job: 7200 },
 };
 
+/** How much longer a job may take with its slow tests. Some then need eight minutes of CPU time, and get a third of a CPU. */
+const SLOW_JOB_FACTOR = 3;
+
 /** The command prefix with which root runs unit tests unprivileged. Empty if user namespaces are not allowed. */
 const unprivileged = ((): readonly string[] => {
   const command = ["unshare", "--user", "--map-user=65534", "--map-group=65534"];
@@ -37,6 +40,8 @@ const unprivileged = ((): readonly string[] => {
 export interface RunOptions {
   /** Prints the job's output as it comes. */
   isVerbose: boolean;
+  /** Whether the slow tests run too. */
+  isExhaustive: boolean;
   /** Further arguments of `bun test`. */
   args: readonly string[];
   /** The directory below which the job writes an LCOV report. */
@@ -45,7 +50,7 @@ export interface RunOptions {
   signal: AbortSignal;
 }
 
-export async function runJob(job: Job, { isVerbose, args, coverageDir, signal }: RunOptions): Promise<Outcome> {
+export async function runJob(job: Job, { isVerbose, isExhaustive, args, coverageDir, signal }: RunOptions): Promise<Outcome> {
   const logFile = join(".cache/test-logs", `${job.title.replaceAll(/[^\w.]+/g, "-")}.log`);
   const report = join(root, logFile.replace(/log$/, "xml"));
   mkdirSync(join(root, ".cache/test-logs"), { recursive: true });
@@ -69,7 +74,7 @@ export async function runJob(job: Job, { isVerbose, args, coverageDir, signal }:
     // With the default GOGC, a quarter of a kubectl command's CPU time is garbage collection.
     env: { GOGC: "400", ...process.env, KUBUN_HOME: kubunHome, ...job.env },
     stdio: ["ignore", output, output],
-    signal: AbortSignal.any([signal, AbortSignal.timeout(timeout.job * 1000)]),
+    signal: AbortSignal.any([signal, AbortSignal.timeout(timeout.job * (isExhaustive ? SLOW_JOB_FACTOR : 1) * 1000)]),
     killSignal: "SIGKILL",
   });
   closeSync(output);
