@@ -111,6 +111,9 @@ export class ChangingCluster implements AsyncDisposable {
     await Promise.all([admin.host.sh(setup), ...hosts.map(buildBoxOn)]);
     await admin.apply(...workload);
     await cluster.healed({ productDelay: 80_000 });
+    // No registry has the pods' image, so a power cut must not come before it is on disk.
+    for (const machine of cluster.machines)
+      await cluster.eventually(() => must(`unsynced layers on ${machine.name}`, machine.unsyncedLayers, []));
     undo.move();
     return cluster;
   }

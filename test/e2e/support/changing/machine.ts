@@ -1,5 +1,5 @@
 // A test host that can lose power, and get other addresses and interfaces.
-import { readdirSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { ClusterFile } from "../../../../src/cluster/model/cluster-file.ts";
 import { type ClusterStatus, fetchStatus } from "../../../../src/cluster/processes/status-socket.ts";
@@ -42,6 +42,13 @@ export class Machine {
 
   get log(): string {
     return readText(join(this.dataDir, "log/kubun.log")) ?? "";
+  }
+
+  /** The embedded runtime's image layers that a power cut would lose. */
+  get unsyncedLayers(): string[] {
+    const layers = join(this.dataDir, "node/runtime/images/layers");
+    if (this.record.runtime !== "embedded") return [];
+    return readdirSync(layers).filter((name) => existsSync(join(layers, name, "unsynced")));
   }
 
   /** What `kubun status` prints, without the cost of a process. */
