@@ -11,6 +11,7 @@ import { bridgeName } from "../../network/bridge.ts";
 import { readJson, writeDurable } from "../../platform/files.ts";
 import { disconnectPods } from "../machine/bridge.ts";
 import { procFile } from "../machine/sysctls.ts";
+import { retryDuringElection } from "../model/election.ts";
 import type { NodeSettings } from "../model/node-settings.ts";
 import { withOfflineFallback } from "../model/offline.ts";
 import { remedy } from "../model/remedy.ts";
@@ -97,7 +98,7 @@ export async function obtainPodCidrs(
   const { labels, taints } = settings;
   const previousCidrs = storedPodCidrs(host);
   const podCidrs = await withOfflineFallback(
-    registerNode(kubelet, agent, { name, labels, taints, podCidrs: previousCidrs }),
+    retryDuringElection(() => registerNode(kubelet, agent, { name, labels, taints, podCidrs: previousCidrs })),
     previousCidrs,
   );
   if (podCidrs.join() === previousCidrs?.join()) return podCidrs;

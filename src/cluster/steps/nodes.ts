@@ -11,6 +11,7 @@ import { readMachineRecords } from "../control-plane/machines/records.ts";
 import type { ControlPlane } from "../control-plane/single.ts";
 import { roleOf } from "../model/cluster-file.ts";
 import { type ClusterSettings, multiMachineConflict } from "../model/cluster-settings.ts";
+import { retryDuringElection } from "../model/election.ts";
 import { firstNodeAddress, nodeHome, nodeHomes, nodeName } from "../model/node-layout.ts";
 import { clusterSettings, type NodeSettings } from "../model/node-settings.ts";
 import { labelsAndTaints } from "../model/node-spec.ts";
@@ -28,8 +29,11 @@ import type { StartupContext } from "./start.ts";
 /** Milliseconds after which a node that is not Ready fails the start. */
 const READY_TIMEOUT = 3_600_000;
 
+/** Repeats a read while a replica of the API server restarts, or etcd elects a leader. */
+const readThroughFailover = <T>(read: () => Promise<T>): Promise<T> => retryOnConnectionLoss(() => retryDuringElection(read));
+
 const hasOtherMachines = async (api: ApiTransport): Promise<boolean> =>
-  (await retryOnConnectionLoss(() => api.list(nodes, { labelSelector: MACHINE_LABEL }))).items.length > 0;
+  (await readThroughFailover(() => api.list(nodes, { labelSelector: MACHINE_LABEL }))).items.length > 0;
 
 /** Creates the API objects that nodes need and deletes obsolete ones, before the nodes start. */
 export async function prepareNodes(
@@ -48,9 +52,9 @@ export async function prepareNodes(
   // A start with --control-plane-only leaves the nodes unchanged.
   if (network) await removeSurplusNodes(context, api, setup);
   if (roleOf(cluster) === "control-plane") {
-    machine.publishedSettings = await fetchSettings(api);
+    machine.publishedSettings = await readThroughFailover(() => fetchSettings(api));
     // The first machine publishes the settings for as long as it belongs to the cluster.
-    if ((await readMachineRecords(api)).has(machine.publishedSettings.firstNode)) return;
+    if ((await readThroughFailover(() => readMachineRecords(api))).has(machine.publishedSettings.firstNode)) return;
   }
   const settings = nodeSettingsOf(context, machine).cluster;
   const conflict = multiMachineConflict(settings);
@@ -151,5 +155,5 @@ export async function startWorkerNodes(
 async function waitForNodeReady({ cluster }: StartupContext, plane: ControlPlane, name: string): Promise<void> {
   const api = plane.transport("system:kubun", "system:masters");
   const isUsable = (node: core.Node) => cluster.network?.name === "none" || isReady(node);
-  await retryOnConnectionLoss(() => waitFor(api, nodes, name, isUsable, { timeout: READY_TIMEOUT }));
+  await readThroughFailover(() => waitFor(api, nodes, name, isUsable, { timeout: READY_TIMEOUT }));
 }
